@@ -93,22 +93,10 @@ export class ServiceJournal {
     if (state === before?.state) return
     this.coldStarts.observe(record, clocks)
     if (state === 'failed') this.#unreplaced += 1
-    if (state === 'unhealthy' && before?.state === 'healthy')
-      this.#add({
-        atMs: clocks.wallMs(),
-        kind: 'instance-unhealthy',
-        instanceId,
-        cause: 'Health checks fail.',
-        gain: -1,
-      })
-    if (state === 'healthy' && before?.state === 'unhealthy')
-      this.#add({
-        atMs: clocks.wallMs(),
-        kind: 'instance-healthy',
-        instanceId,
-        cause: 'Health checks pass again.',
-        gain: 1,
-      })
+    const add = (kind: EventKind, cause: string, gain: number): void =>
+      this.#add({ atMs: clocks.wallMs(), kind, instanceId, cause, gain })
+    if (state === 'unhealthy' && before?.state === 'healthy') add('instance-unhealthy', 'Health checks fail.', -1)
+    if (state === 'healthy' && before?.state === 'unhealthy') add('instance-healthy', 'Health checks pass again.', 1)
   }
 
   /** Returns the events in time order, each with the healthy count after it. @param instances the current instances */

@@ -61,8 +61,7 @@ export function createClusterCalls(auth: NodeAuth): ClusterCalls {
     propose: async (address, command, timeoutMs) => {
       try {
         const response = await callUnary<ProposeResponse>(
-          (metadata, options, callback) =>
-            clients.get(address).propose({ command, timeoutMs: Math.ceil(timeoutMs) }, metadata, options, callback),
+          (...rest) => clients.get(address).propose({ command, timeoutMs: Math.ceil(timeoutMs) }, ...rest),
           timeoutMs + ANSWER_SLACK_MS,
         )
         return toOutcome(response)
@@ -72,9 +71,7 @@ export function createClusterCalls(auth: NodeAuth): ClusterCalls {
       }
     },
     members: locator =>
-      callUnary<ListMembersResponse>((metadata, options, callback) =>
-        clients.get(locator.any()).listMembers({}, metadata, options, callback),
-      ),
+      callUnary<ListMembersResponse>((...rest) => clients.get(locator.any()).listMembers({}, ...rest)),
     measure: async address => {
       const { reportJson } = await callUnary<MeasureControlResponse>(
         (...rest) => clients.get(address).measureControl({}, ...rest),
@@ -91,25 +88,15 @@ export function createClusterCalls(auth: NodeAuth): ClusterCalls {
     },
     transferLeader: async (locator, nodeId) => {
       const leader = await leaderOf(locator)
-      await callUnary<TransferLeaderResponse>((metadata, options, callback) =>
-        clients.get(leader).transferLeader({ nodeId }, metadata, options, callback),
-      )
+      await callUnary<TransferLeaderResponse>((...rest) => clients.get(leader).transferLeader({ nodeId }, ...rest))
     },
     leave: async (locator, request) => {
       const leader = await leaderOf(locator)
-      await callUnary<LeaveResponse>((metadata, options, callback) =>
-        clients.get(leader).leave(request, metadata, options, callback),
-      )
+      await callUnary<LeaveResponse>((...rest) => clients.get(leader).leave(request, ...rest))
     },
-    join: (address, request) =>
-      callUnary<JoinResponse>((metadata, options, callback) =>
-        clients.get(address).join(request, metadata, options, callback),
-      ),
+    join: (address, request) => callUnary<JoinResponse>((...rest) => clients.get(address).join(request, ...rest)),
     announce: (address, request) =>
-      callUnary<AnnounceResponse>(
-        (metadata, options, callback) => clients.get(address).announce(request, metadata, options, callback),
-        ANNOUNCE_MS,
-      ),
+      callUnary<AnnounceResponse>((...rest) => clients.get(address).announce(request, ...rest), ANNOUNCE_MS),
     close: () => clients.close(),
   }
 }

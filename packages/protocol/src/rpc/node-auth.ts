@@ -8,8 +8,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js'
-import type { WaiterError } from '@waiter/base'
-import { BoundedMap, type Clocks, SetClock } from '@waiter/base'
+import { BoundedMap, type Clocks, SetClock, type WaiterError } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import { CLOCK_SKEW_MS_MAX } from '../clocks/judge-clocks.ts'
 import { type ListWitnesses, NONCE_MARK, PlainNodes } from './plain-nodes.ts'
@@ -147,8 +146,8 @@ export function createNodeAuth({
           next(metadata, listener)
         },
       }),
-    serverInterceptor: (method, call) => {
-      const intercepted: ServerInterceptingCall = new ServerInterceptingCall(call, {
+    serverInterceptor: (method, call) =>
+      new ServerInterceptingCall(call, {
         start: next => {
           next({
             onReceiveMetadata: (metadata, nextMetadata) => {
@@ -170,9 +169,7 @@ export function createNodeAuth({
             },
           })
         },
-      })
-      return intercepted
-    },
+      }),
   }
 }
 
