@@ -1,6 +1,6 @@
 import { storeUnavailable } from './errors.ts'
-import type { Key, KeyValueStore, Outcome, Summarize, Versioned } from './key-value-store.ts'
-import { checkKey, checkValue, checkWrites } from './limits.ts'
+import type { Key, KeyValueStore, Outcome, Summarize, Versioned, Write } from './key-value-store.ts'
+import { checkWrites } from './limits.ts'
 import { EntryPacker, unpackEntry } from './packed-entries.ts'
 import { createStoreState } from './store-state.ts'
 import type { WatchLimits } from './watch-hub.ts'
@@ -31,28 +31,21 @@ export function createMemoryStore(options: MemoryStoreOptions = {}): KeyValueSto
     if (value === undefined) state.apply({ kind: 'delete', key, version })
     else state.apply({ kind: 'put', entry: packer?.pack({ key, value, version }) ?? { key, value, version } })
   }
+  const compareAndSetAll = async (writes: readonly Write[]): Promise<Outcome> => {
+    checkOpen()
+    checkWrites(writes)
+    const misfit = writes.find(({ key, expected }) => (state.get(key)?.version ?? 0) !== expected)
+    if (misfit !== undefined) return { kind: 'conflict', current: get(misfit.key) }
+    for (const { key, value } of writes) write(key, value)
+    return { kind: 'written', version: state.version() }
+  }
   return {
     get: async key => {
       checkOpen()
       return get(key)
     },
-    compareAndSet: async (key, expected, value): Promise<Outcome> => {
-      checkOpen()
-      checkKey(key)
-      if (value !== undefined) checkValue(value)
-      const current = get(key)
-      if ((current?.version ?? 0) !== expected) return { kind: 'conflict', current }
-      write(key, value)
-      return { kind: 'written', version: state.version() }
-    },
-    compareAndSetAll: async (writes): Promise<Outcome> => {
-      checkOpen()
-      checkWrites(writes)
-      const misfit = writes.find(({ key, expected }) => (state.get(key)?.version ?? 0) !== expected)
-      if (misfit !== undefined) return { kind: 'conflict', current: get(misfit.key) }
-      for (const { key, value } of writes) write(key, value)
-      return { kind: 'written', version: state.version() }
-    },
+    compareAndSet: (key, expected, value) => compareAndSetAll([{ key, expected, value }]),
+    compareAndSetAll,
     list: async function* (prefix: Key) {
       checkOpen()
       yield* state.list(prefix).map(unpackEntry)

@@ -61,24 +61,20 @@ export async function readCheckpoint(
   packer: EntryPacker,
   fits: (id: SnapshotId) => boolean,
 ): Promise<Checkpoint> {
-  const file = await open(path)
-  try {
-    const { size } = await file.stat()
-    const head = JSON.parse(String(await readFrame(file, size))) as Head
-    if (head.writer !== writer) throw new Error('It is from another release or cluster.')
-    if (!fits(head.id)) throw new Error('The Raft log does not continue from it.')
-    const rest = await readFrame(file, size)
-    const sweep = createBufferSweeper()
-    const entries: Versioned[] = []
-    while (entries.length < head.count) {
-      const block = await readFrame(file, size)
-      entries.push(...packer.readBlock(block))
-      sweep(block.length)
-    }
-    return { id: head.id, rest, entries }
-  } finally {
-    await file.close()
+  await using file = await open(path)
+  const { size } = await file.stat()
+  const head = JSON.parse(String(await readFrame(file, size))) as Head
+  if (head.writer !== writer) throw new Error('It is from another release or cluster.')
+  if (!fits(head.id)) throw new Error('The Raft log does not continue from it.')
+  const rest = await readFrame(file, size)
+  const sweep = createBufferSweeper()
+  const entries: Versioned[] = []
+  while (entries.length < head.count) {
+    const block = await readFrame(file, size)
+    entries.push(...packer.readBlock(block))
+    sweep(block.length)
   }
+  return { id: head.id, rest, entries }
 }
 
 function* frameAll(...parts: readonly Iterable<Uint8Array>[]): Generator<Uint8Array> {

@@ -4,10 +4,8 @@ import type { RaftNode } from 'raft-ts/node'
 export interface LeaderWait {
   /** Resolves when leadership changes, or after `ms`. */
   change(ms: number): Promise<void>
-  /** Calls the listener once, on the next leadership change. @returns a function that unsubscribes */
-  onChange(listener: () => void): () => void
   /** Calls the listener on every leadership change. @returns a function that unsubscribes */
-  onEach(listener: () => void): () => void
+  onChange(listener: () => void): () => void
   end(): void
 }
 
@@ -32,14 +30,6 @@ export function createLeaderWait<R>(node: RaftNode<R>): LeaderWait {
         waiting.add(wake)
       }),
     onChange: listener => {
-      const wake = (): void => {
-        waiting.delete(wake)
-        listener()
-      }
-      waiting.add(wake)
-      return () => waiting.delete(wake)
-    },
-    onEach: listener => {
       waiting.add(listener)
       return () => waiting.delete(listener)
     },

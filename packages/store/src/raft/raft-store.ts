@@ -286,7 +286,7 @@ class Member implements RaftStore {
    */
   async #forward(leader: NodeId, command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome> {
     const { promise: outdated, resolve } = Promise.withResolvers<ProposeOutcome>()
-    const stopListening = this.#leaders.onEach(() => {
+    const stopListening = this.#leaders.onChange(() => {
       if (this.node.leader === leader || this.node.leader === 0) return
       resolve({ kind: 'failed', mayHaveHappened: true, leader: this.node.leader, why: 'another node leads by now' })
     })
