@@ -123,9 +123,7 @@ export class ProposalQueue<R> {
     const first = outcome.index - batch.length + 1
     for (const [at, { request }] of batch.entries()) {
       request.isUnderWay = true
-      const waiting = this.#waiting.get(first + at)
-      if (waiting === undefined) this.#waiting.set(first + at, [{ term: outcome.term, request }])
-      else waiting.push({ term: outcome.term, request })
+      this.#waiting.getOrInsertComputed(first + at, () => []).push({ term: outcome.term, request })
     }
   }
 }

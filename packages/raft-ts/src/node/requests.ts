@@ -9,7 +9,8 @@ export interface RequestOptions {
 
 /** A pending request and its promise. Only the first `resolve` or `reject` has an effect. */
 export class Request<T> {
-  readonly promise: Promise<T>
+  readonly #outcome = Promise.withResolvers<T>()
+  readonly promise: Promise<T> = this.#outcome.promise
   readonly deadlineTick: number
   /**
    * Whether the request has been passed to the Raft state machine (`RawNode`). After that, it may take effect even if
@@ -17,16 +18,10 @@ export class Request<T> {
    */
   isUnderWay = false
   #isSettled = false
-  readonly #resolve: (value: T) => void
-  readonly #reject: (error: RaftNodeError) => void
   readonly #onSettled: () => void
 
   constructor(deadlineTick: number, onSettled: () => void) {
-    const { promise, resolve, reject } = Promise.withResolvers<T>()
-    this.promise = promise
     this.deadlineTick = deadlineTick
-    this.#resolve = resolve
-    this.#reject = reject
     this.#onSettled = onSettled
   }
 
@@ -35,11 +30,11 @@ export class Request<T> {
   }
 
   resolve(value: T): void {
-    if (this.#settle()) this.#resolve(value)
+    if (this.#settle()) this.#outcome.resolve(value)
   }
 
   reject(error: RaftNodeError): void {
-    if (this.#settle()) this.#reject(error)
+    if (this.#settle()) this.#outcome.reject(error)
   }
 
   #settle(): boolean {

@@ -247,11 +247,7 @@ function nameOfInbound({ from, carries }: Pick<Hello, 'from' | 'carries'>): stri
 
 /** Groups messages by recipient, and keeps their order. */
 export function groupByReceiver(messages: readonly Message[]): Map<NodeId, Message[]> {
-  const groups = new Map<NodeId, Message[]>()
-  for (const message of messages) {
-    groups.getOrInsertComputed(message.to, () => []).push(message)
-  }
-  return groups
+  return Map.groupBy(messages, ({ to }) => to)
 }
 
 function unknownPeer(id: NodeId): RaftNodeError {
