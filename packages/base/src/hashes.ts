@@ -1,6 +1,6 @@
-/** Declares the one Node function that `md5` needs, because this package is compiled without Node's types. */
+/** Declares the one Node function that the hashes need, because this package is compiled without Node's types. */
 declare const process: {
-  getBuiltinModule(id: 'node:crypto'): { hash(algorithm: 'md5', text: string): string }
+  getBuiltinModule(id: 'node:crypto'): { hash(algorithm: 'md5' | 'sha256', text: string): string }
 }
 
 /**
@@ -11,4 +11,9 @@ declare const process: {
 export function md5(text: string): string {
   // Load `node:crypto` on first use, because a static import would load it in every program that uses this package.
   return process.getBuiltinModule('node:crypto').hash('md5', text)
+}
+
+/** SHA-256 of a string's UTF-8 bytes as 64 lower-case hex digits. */
+export function sha256(text: string): string {
+  return process.getBuiltinModule('node:crypto').hash('sha256', text)
 }
