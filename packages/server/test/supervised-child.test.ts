@@ -28,9 +28,10 @@ function supervise(t: Test, nodeId = 'well') {
   writeFileSync(entry, CHILD)
   const log = createTestLogger()
   const given: (string | undefined)[] = []
-  const child = new SupervisedChild(
+  const child: SupervisedChild = new SupervisedChild(
     entry,
-    address => {
+    () => {
+      const address = child.addresses?.address
       given.push(address)
       const port = address === undefined ? 1234 : Number(address.split(':').at(-1))
       return { kind: 'start-control', nodeId, bind: { host: '127.0.0.1', port } } as ControlStart

@@ -2,14 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { availableParallelism } from 'node:os'
 import type { Logger } from '@waiter/base'
 import { PUBLIC_PORT_OPTION, requireFreePort, SECURE_PORT_OPTION } from '../listening.ts'
-import type {
-  Bind,
-  ChildNews,
-  DrainMessage,
-  MembersMessage,
-  RouterEndedMessage,
-  RouterStart,
-} from '../process/messages.ts'
+import type { Bind, ChildAddresses, ChildNews, NewsForChild, RouterStart } from '../process/messages.ts'
 import { SupervisedChild } from '../process/supervised-child.ts'
 
 const TICKET_SECRET_BYTES = 32
@@ -77,11 +70,11 @@ export interface RouterWorkersOptions {
   readonly startMessage: (
     worker: number,
   ) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'publicPort' | 'tls'>
-  readonly onNews?: (news: ChildNews) => void
+  readonly onNews: (news: ChildNews) => void
   /** Called when a worker has exited. Its replacement gets a new router id. */
-  readonly onEnd?: (routerId: string) => void
+  readonly onEnd: (routerId: string) => void
   /** Called when workers start or stop draining. */
-  readonly onDrain?: () => void
+  readonly onDrain: () => void
   readonly log: Logger
 }
 
@@ -94,10 +87,8 @@ export class RouterWorkers {
   readonly #children: SupervisedChild[] = []
   /** The numbers of the workers that are draining. */
   readonly #draining = new Set<number>()
-  /** The address that the workers listen on. If the system picks the port, it is known once the first one listens. */
-  #address: string | undefined
-  #secureAddress: string | undefined
-  #publicAddress: string | undefined
+  /** The addresses that the workers listen on. If the system picks a port, it is known once the first one listens. */
+  #addresses: ChildAddresses | undefined
   /**
    * The secret for TLS session tickets. It is regenerated at each start, so that a later leak does not expose recorded
    * traffic.
@@ -135,14 +126,13 @@ export class RouterWorkers {
     try {
       const [first, ...others] = this.#children
       // With port 0, the other workers wait to reuse the first one's port. Otherwise all start in parallel.
-      const leading = first?.start().then(address => {
-        this.#address = address
-        this.#secureAddress = first.secureAddress
-        this.#publicAddress = first.addresses?.publicAddress
+      const leading = first?.start().then(() => {
+        this.#addresses = first.addresses
       })
       if (bind.port === 0 || securePort === 0 || publicPort === 0) await leading
       await Promise.all([leading, ...others.map(child => child.start())])
-      return { http: this.#address ?? '', https: this.#secureAddress, public: this.#publicAddress }
+      const addresses = this.#addresses
+      return { http: addresses?.address ?? '', https: addresses?.secureAddress, public: addresses?.publicAddress }
     } catch (error) {
       await this.stop(0)
       throw error
@@ -160,7 +150,7 @@ export class RouterWorkers {
   }
 
   /** Sends a message to all workers. */
-  send(message: MembersMessage | DrainMessage | RouterEndedMessage): void {
+  send(message: NewsForChild): void {
     for (const child of this.#children) child.send(message)
   }
 
@@ -189,17 +179,7 @@ export class RouterWorkers {
   }
 
   #create(worker: number): SupervisedChild {
-    const {
-      entry,
-      count,
-      bind,
-      securePort,
-      publicPort,
-      startMessage,
-      onNews = () => undefined,
-      onEnd,
-      log,
-    } = this.#options
+    const { entry, count, bind, securePort, publicPort, startMessage, onNews, onEnd, log } = this.#options
     const child: SupervisedChild = new SupervisedChild(
       entry,
       () => ({
@@ -209,17 +189,14 @@ export class RouterWorkers {
         workers: count,
         bind: {
           host: bind.host,
-          port: this.#address === undefined ? bind.port : portOf(this.#address),
+          port: portOf(this.#addresses?.address) || bind.port,
           isShared: isPortShared(count),
         },
-        publicPort: this.#publicAddress === undefined ? publicPort : portOf(this.#publicAddress),
+        publicPort: portOf(this.#addresses?.publicAddress) || publicPort,
         tls:
           securePort === undefined
             ? undefined
-            : {
-                port: this.#secureAddress === undefined ? securePort : portOf(this.#secureAddress),
-                ticketSecret: this.#ticketSecret,
-              },
+            : { port: portOf(this.#addresses?.secureAddress) || securePort, ticketSecret: this.#ticketSecret },
       }),
       log,
       {
@@ -233,7 +210,7 @@ export class RouterWorkers {
         onDeath: () => {
           this.#noteDrain(worker, false)
           const { routerId } = child.addresses ?? {}
-          if (routerId !== undefined) onEnd?.(routerId)
+          if (routerId !== undefined) onEnd(routerId)
         },
       },
     )
@@ -243,7 +220,7 @@ export class RouterWorkers {
   #noteDrain(worker: number, drains: boolean): void {
     if (drains) this.#draining.add(worker)
     else this.#draining.delete(worker)
-    this.#options.onDrain?.()
+    this.#options.onDrain()
   }
 }
 

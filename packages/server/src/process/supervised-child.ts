@@ -32,9 +32,8 @@ export class SupervisedChild {
   readonly #entry: string
   readonly #log: Logger
   readonly #options: SupervisedChildOptions
-  readonly #startMessage: (address: string | undefined) => StartMessage
+  readonly #startMessage: () => StartMessage
   #process: ChildHandle | undefined
-  #address: string | undefined
   #addresses: ChildAddresses | undefined
   #isStopping = false
   #restartTimer: NodeJS.Timeout | undefined
@@ -47,14 +46,9 @@ export class SupervisedChild {
 
   /**
    * @param entry the file that the child runs
-   * @param startMessage called for each start with the child's previous address, so that it can be reused
+   * @param startMessage called for each start, while `addresses` still has the previous ones, so that they can be reused
    */
-  constructor(
-    entry: string,
-    startMessage: (address: string | undefined) => StartMessage,
-    log: Logger,
-    options: SupervisedChildOptions = {},
-  ) {
+  constructor(entry: string, startMessage: () => StartMessage, log: Logger, options: SupervisedChildOptions = {}) {
     this.#entry = entry
     this.#startMessage = startMessage
     this.#log = log
@@ -70,11 +64,6 @@ export class SupervisedChild {
     return this.#addresses
   }
 
-  /** The child's HTTPS URL, if TLS is enabled. */
-  get secureAddress(): string | undefined {
-    return this.#addresses?.secureAddress
-  }
-
   /** Sends a message to the child if it is running. */
   send(message: NewsForChild): void {
     if (this.#process?.connected) this.#process.send(message satisfies ToChild)
@@ -88,9 +77,9 @@ export class SupervisedChild {
    */
   async start(): Promise<string> {
     this.#isStopping = false
-    this.#address = await this.#launch()
+    const address = await this.#launch()
     this.#superviseCurrent()
-    return this.#address
+    return address
   }
 
   /**
@@ -135,7 +124,7 @@ export class SupervisedChild {
       ? new InnerChild(this.#entry)
       : fork(this.#entry, [], { execArgv, env, stdio: ['ignore', 2, 2, 'ipc'] })
     this.#process = child
-    child.send(this.#startMessage(this.#address) satisfies ToChild)
+    child.send(this.#startMessage() satisfies ToChild)
     return new Promise((resolve, reject) => {
       child.on('message', (message: FromChild) => {
         switch (message.kind) {
@@ -183,9 +172,8 @@ export class SupervisedChild {
     this.#restartTimer = setTimeout(() => {
       if (this.#isStopping) return
       this.#launch().then(
-        address => {
+        () => {
           this.#endAttempt()
-          this.#address = address
           this.#superviseCurrent()
         },
         error => {
