@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { WaiterError, withBrackets, withoutBrackets } from '@waiter/base'
 import type { Settings } from './config/schema.ts'
@@ -104,9 +105,6 @@ export async function withUsableAddresses(
 
 async function listenOnce({ host, port }: Bind): Promise<void> {
   const server = createServer()
-  const { promise, resolve, reject } = Promise.withResolvers<void>()
-  server.once('error', reject)
-  server.listen({ host, port, exclusive: true }, resolve)
-  await promise
+  await once(server.listen({ host, port, exclusive: true }), 'listening')
   await new Promise<void>(closed => server.close(() => closed()))
 }

@@ -6,6 +6,7 @@ import {
   DEFAULT_SCOPES,
   DEFAULT_SUBJECT_PATTERN,
 } from './identity-provider-defaults.ts'
+import { positive } from './schema-parts.ts'
 
 const MS_PER_DAY = 86_400_000
 
@@ -17,7 +18,6 @@ const endpoint = z
     if (message !== undefined) context.addIssue({ code: 'custom', message })
   })
 const flag = (fallback: boolean, meaning: string) => z.boolean().default(fallback).describe(meaning)
-const positive = (fallback: number, meaning: string) => z.int().min(1).default(fallback).describe(meaning)
 const patterns = z.array(z.string().min(1).max(1_024)).max(64)
 
 /** The schema of an identity provider, whose JWTs Waiter accepts and at which users log in. */

@@ -14,17 +14,7 @@ export function announceReady(
 ): void {
   const routers = cluster.nodes.flatMap(node => node.http || [])
   if (options.isJson) {
-    const nodes = cluster.nodes.map(({ id, pid, roles, http, https, public: publicUrl, workers, grpc }) => ({
-      id,
-      pid,
-      roles,
-      http,
-      https,
-      public: publicUrl,
-      workers,
-      grpc,
-    }))
-    process.stdout.write(`${JSON.stringify({ ready: true, routers, pid: process.pid, nodes })}\n`)
+    process.stdout.write(`${JSON.stringify({ ready: true, routers, pid: process.pid, nodes: cluster.nodes })}\n`)
     return
   }
   const [url] = routers

@@ -19,7 +19,7 @@ import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
 /** The grace period for the requests of a node that leaves the cluster. */
 const LEAVE_GRACE_MS = 120_000
 
-/** A started node, as printed in the startup message. */
+/** A started node, as printed in the startup message. `--json` prints every field. */
 export interface RunningNode {
   readonly id: string
   /**

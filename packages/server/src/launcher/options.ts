@@ -112,9 +112,9 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
     throw usage('--bootstrap-if needs --bootstrap')
   const roles = parseRoles(values.roles)
   if (values['no-launcher'] && roles === 'both') throw usage('--no-launcher needs --roles router or --roles control')
-  const port = values.port === undefined ? undefined : wholeNumber('--port', values.port, 0, PORT_MAX)
+  const port = wholeNumber('--port', values.port, 0, PORT_MAX)
   return {
-    nodes: values.nodes === undefined ? undefined : wholeNumber('--nodes', values.nodes, 1, NODES_MAX),
+    nodes: wholeNumber('--nodes', values.nodes, 1, NODES_MAX),
     workers: parseWorkers(values.workers),
     port,
     host: values.host,
@@ -126,10 +126,7 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
     secretFile: values['secret-file'] === undefined ? undefined : resolve(values['secret-file']),
     roles,
     hasLauncher: !values['no-launcher'],
-    clusterPort:
-      values['cluster-port'] === undefined
-        ? undefined
-        : wholeNumber('--cluster-port', values['cluster-port'], 0, CLUSTER_PORT_MAX),
+    clusterPort: wholeNumber('--cluster-port', values['cluster-port'], 0, CLUSTER_PORT_MAX),
     containers: values.containers && resolve(values.containers.replace(/^unix:\/\//, '')),
     dataDirectory: resolve(values['data-dir'] ?? findDefaultDataDirectory('.')),
     configFile: values.config === undefined ? undefined : resolve(values.config),
@@ -206,14 +203,13 @@ function usage(message: string): WaiterError {
 }
 
 function parseWorkers(text: string | undefined): StartOptions['workers'] {
-  if (text === undefined || text === 'auto') return text
+  if (text === 'auto') return text
   return wholeNumber('--workers', text, 1, WORKERS_MAX)
 }
 
-function wholeNumber(option: string, text: string, min: number, max: number): number {
+function wholeNumber(option: string, text: string | undefined, min: number, max: number): number | undefined {
+  if (text === undefined) return undefined
   const value = Number(text)
   if (/^\d{1,6}$/.test(text) && value >= min && value <= max) return value
-  throw new WaiterError(`${option} takes a whole number from ${min} to ${max}, not ${JSON.stringify(text)}`, {
-    code: 'WTR_USAGE',
-  })
+  throw usage(`${option} takes a whole number from ${min} to ${max}, not ${JSON.stringify(text)}`)
 }

@@ -74,30 +74,9 @@ export function runChild<Start extends StartMessage>(
     },
     tell: send,
   }
-  onMessage(message => {
-    if (message.kind === 'stop') {
-      void stop(role, message, log).then(end)
-      return
-    }
-    if (message.kind === 'members') {
-      members.tell(message.members)
-      return
-    }
-    if (message.kind === 'siblings') {
-      siblings.tell(message.addresses)
-      return
-    }
-    if (message.kind === 'router-ended') {
-      onEnded(message.routerId)
-      return
-    }
-    if (message.kind === 'drain') {
-      draining.tell(message.drains)
-      return
-    }
-    if (message.kind !== kind) return
+  const begin = (message: Start): void => {
     log = createLogger(`${message.nodeId}-${kind.replace('start-', '')}`, message.settings.log.level, message.log)
-    start(message as Start, log, parent).then(
+    start(message, log, parent).then(
       started => {
         role = started
         releaseMemoryWhenIdle()
@@ -118,6 +97,14 @@ export function runChild<Start extends StartMessage>(
         setTimeout(() => process.exit(EXIT_FAILED), 100)
       },
     )
+  }
+  onMessage(message => {
+    if (message.kind === 'stop') void stop(role, message, log).then(end)
+    else if (message.kind === 'members') members.tell(message.members)
+    else if (message.kind === 'siblings') siblings.tell(message.addresses)
+    else if (message.kind === 'router-ended') onEnded(message.routerId)
+    else if (message.kind === 'drain') draining.tell(message.drains)
+    else if (message.kind === kind) begin(message as Start)
   })
 }
 

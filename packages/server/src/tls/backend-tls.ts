@@ -1,16 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import { WaiterError } from '@waiter/base'
 import { loadCertificate, type UpstreamTls } from '@waiter/proxy'
+import type { Settings } from '../config/schema.ts'
 import { readPem } from './read-pem.ts'
 
 /** The TLS settings for connections to instances whose `backend-proto` is `https` or `h2`. */
-export interface BackendTlsSettings {
-  readonly verify: boolean
-  readonly ca?: string | undefined
-  readonly 'server-name'?: string | undefined
-  readonly cert?: string | undefined
-  readonly key?: string | undefined
-}
+export type BackendTlsSettings = Settings['server-options']['backend-tls']
 
 /**
  * Reads the backend TLS files. They are read only once, at startup.
