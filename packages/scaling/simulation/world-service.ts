@@ -8,6 +8,7 @@ import type { ScaleSpec, ScalingPolicy } from '../src/scaling-policy.ts'
 import { WarmUp } from '../src/warm-up.ts'
 import type { Fleet } from './fleet.ts'
 import { type Host, type Instance, type Job, Machine } from './machine.ts'
+import { narrow } from './narrow.ts'
 import type { Application, Dependency } from './scenario.ts'
 import type { Ticket } from './waiting-line.ts'
 import { WorldProbe } from './world-probe.ts'
@@ -160,7 +161,7 @@ export class WorldService {
     if (now >= this.#stored.dueAt) this.#store(learner?.learned, now)
     traffic.requestSeconds = Math.max(0, traffic.requestSeconds - idle * seconds)
     const { decision, memory } = policy.decide({
-      spec: learner?.narrow(spec) ?? spec,
+      spec: learner === undefined ? spec : narrow(learner, spec),
       snapshot: { outstanding, healthy, requested, scheduled: requested, expiredHealthy: 0, expiredUnhealthy: 0 },
       memory: this.#memory,
       elapsedSeconds: this.#memory === undefined ? undefined : seconds,

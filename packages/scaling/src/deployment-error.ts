@@ -52,12 +52,6 @@ export interface DeploymentErrorConfig {
   readonly minHosts: number
 }
 
-/**
- * The default thresholds for reporting a deployment error. Failures on one host are enough, because a cluster may have
- * only one.
- */
-export const DEFAULT_DEPLOYMENT_ERROR: DeploymentErrorConfig = { minFailedInstances: 2, minHosts: 1 }
-
 export interface DecideDeploymentErrorInput {
   readonly definition: ServiceDefinition
   readonly healthy: number
@@ -90,11 +84,6 @@ export function decideDeploymentError(input: DecideDeploymentErrorInput): Deploy
     failedHosts: countHosts(failed),
     newestFailure: newest === undefined ? null : describeFailure(newest),
   }
-}
-
-/** Returns `not-enough-memory` if any instance was killed for exceeding its memory limit (rule D11). */
-export function decideInstability(failed: readonly InstanceFacts[]): 'not-enough-memory' | undefined {
-  return failed.some(isOverMemory) ? 'not-enough-memory' : undefined
 }
 
 /** Returns the instance that ended last. */

@@ -19,47 +19,20 @@
  *
  * Rules are numbered in SPEC.md.
  */
-export {
-  type ApplyLimitsInput,
-  applyLimits,
-  DEFAULT_SCALE_LIMITS,
-  type ScaleAction,
-  type ScaleLimits,
-} from './apply-limits.ts'
+export { applyLimits, DEFAULT_SCALE_LIMITS, type ScaleLimits } from './apply-limits.ts'
 export { type Bound, boundOf, findBounds, findLastInstanceBounds, rankOf } from './bounds/bound.ts'
 export { type BoundFacts, isAskedFor, type Superseded } from './bounds/bound-facts.ts'
 export { lastingSessionSecsOf } from './bounds/lasting-sessions.ts'
 export { countBelow, countFirm, findLongest, rangeForPolicy, resolveBounds } from './bounds/resolve-bounds.ts'
 export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, type SuppliedRule, TOTAL_RULES } from './bounds/rules.ts'
 export { keepLast } from './bounds/terms.ts'
-export {
-  type ChooseVictimsInput,
-  chooseSurplus,
-  chooseVictims,
-  LINGERING_REQUEST_MS,
-  type VictimCandidate,
-} from './choose-victims.ts'
-export { type DecideBusyInput, decideBusy } from './decide-busy.ts'
-export {
-  type DecideExpiredInput,
-  decideExpired,
-  type ExpiredInstance,
-  type ExpiredInstances,
-  type ExpiryReason,
-} from './decide-expired.ts'
-export {
-  type BrokenServiceConfig,
-  DEFAULT_BROKEN_SERVICE,
-  type DecideBrokenInput,
-  type DecideIdleInput,
-  decideBroken,
-  decideIdle,
-  type GarbageVerdict,
-  type ServiceUsage,
-} from './decide-garbage.ts'
+export { chooseSurplus, chooseVictims, LINGERING_REQUEST_MS, type VictimCandidate } from './choose-victims.ts'
+export { decideBusy } from './decide-busy.ts'
+export { decideExpired, type ExpiredInstance } from './decide-expired.ts'
+export { type BrokenServiceConfig, DEFAULT_BROKEN_SERVICE, decideBroken, decideIdle } from './decide-garbage.ts'
 export { decideJobWait, type JobWait } from './decide-job-wait.ts'
-export { decideOvertaking, type Overtaking, type OvertakingInput } from './decide-overtaking.ts'
-export { decideQueueOrder, IN_ORDER, type QueueOrder, type QueueOrderInput } from './decide-queue-order.ts'
+export { decideOvertaking, type Overtaking } from './decide-overtaking.ts'
+export { decideQueueOrder, IN_ORDER, type QueueOrder } from './decide-queue-order.ts'
 export {
   BUSY_CHECK_MS,
   type BusyAnswer,
@@ -71,20 +44,10 @@ export {
   type Stop,
   saysBusy,
 } from './decide-stay.ts'
-export {
-  DEFAULT_DEPLOYMENT_ERROR,
-  type DecideDeploymentErrorInput,
-  type DeploymentError,
-  type DeploymentErrorCode,
-  type DeploymentErrorConfig,
-  decideDeploymentError,
-  decideInstability,
-  type FailureFacts,
-} from './deployment-error.ts'
+export { type DeploymentError, type DeploymentErrorConfig, decideDeploymentError } from './deployment-error.ts'
 export { explainStart, type StartCause } from './explain-start.ts'
-export { type Contender, FULL_PLATFORM_TIMES, FullPlatform } from './full-platform.ts'
+export { type Contender, FullPlatform } from './full-platform.ts'
 export { type InstanceFacts, isOverMemory } from './instance-facts.ts'
-export { tellingLineOf } from './last-output.ts'
 export {
   type Experience,
   type Handover,
@@ -100,12 +63,11 @@ export { RESERVE_SECONDS } from './learner/reserve.ts'
 export { ServiceLearner, slotsOfInstance } from './learner/service-learner.ts'
 export { SLOW_START_SECONDS, SlowStart } from './learner/slow-start.ts'
 export { isFittingLevel } from './learner/tuning.ts'
-export { adaptivePolicy, DEFAULT_PRICE, DEFAULT_WEAR } from './policies/adaptive.ts'
+export { adaptivePolicy } from './policies/adaptive.ts'
 export { decisionOf } from './policies/decision.ts'
-export { DEFAULT_KPA, kpaPolicy } from './policies/kpa.ts'
+export { kpaPolicy } from './policies/kpa.ts'
 export { POLICIES, type PolicyName } from './policies/policies.ts'
-export { EXPIRED_UNHEALTHY_MAX } from './policies/replacements.ts'
-export { decideScale, waiterPolicy } from './policies/waiter.ts'
+export { waiterPolicy } from './policies/waiter.ts'
 export { RouterLag } from './router-lag.ts'
 export { scaleSpecOf } from './scale-spec.ts'
 export type {
@@ -119,16 +81,7 @@ export type {
   ScalingPolicy,
   Traffic,
 } from './scaling-policy.ts'
-export {
-  Budget,
-  type CapacityConfig,
-  type Claim,
-  type Quota,
-  quotaOf,
-  type Resources,
-  shareCapacity,
-  subtractClaims,
-} from './share-capacity.ts'
+export { Budget, type CapacityConfig, type Claim, quotaOf, type Resources, subtractClaims } from './share-capacity.ts'
 export type { Hang } from './sick/fault-series.ts'
 export { MemoryReplacements } from './sick/memory-replacements.ts'
 export { type SickInstance, SickInstances } from './sick/sick-instances.ts'
@@ -142,25 +95,9 @@ export {
   STANDBY_START_SECONDS_MIN,
   type StandbyCandidate,
 } from './standby.ts'
-export {
-  type DescribeFailingStartsInput,
-  type DescribeProgressInput,
-  type DescribeRecentFailureInput,
-  describeFailingStarts,
-  describeProgress,
-  describeRecentFailure,
-  type StartNews,
-} from './start-progress.ts'
-export { type StatusFacts, type StatusLabel, statusLabel } from './status-label.ts'
-export {
-  computeSuccessorSize,
-  DEFAULT_TAKEOVER,
-  decideTakeover,
-  type SuccessorSizeInput,
-  type TakeoverConfig,
-  type TakeoverDecision,
-  type TakeoverInput,
-} from './takeover.ts'
+export { describeFailingStarts, describeProgress, describeRecentFailure, type StartNews } from './start-progress.ts'
+export { statusLabel } from './status-label.ts'
+export { computeSuccessorSize, DEFAULT_TAKEOVER, decideTakeover, type TakeoverConfig } from './takeover.ts'
 export { CapacityUsage } from './turns/capacity-usage.ts'
 export { ServiceActivity, TURN_TIMES, turnMsOf } from './turns/service-activity.ts'
 export { shareInTurns } from './turns/share-in-turns.ts'

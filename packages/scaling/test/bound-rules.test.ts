@@ -1,6 +1,7 @@
 /** Which rule bounds the requests in flight and the instances. Each input lies clearly inside or outside its rule. */
 import { ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
+import { narrow } from '../simulation/narrow.ts'
 import { INSTANCE_RULES, limitByHosts, PERMIT_RULES, resolve, type State } from '../src/learner/bound-rules.ts'
 import type { Phase } from '../src/learner/limit-rules.ts'
 import { RouteHistory } from '../src/learner/route-history.ts'
@@ -134,8 +135,8 @@ t.test('each rule for permits and instances has a row', async t => {
 t.test('H10 the bound narrows what a policy is told, but not below the minimum of the service', async t => {
   const learner = pass(warmLearner(), 8, [STALL])
   const { atMost } = learner.growthLimit!
-  t.equal(learner.narrow(SPEC).maxInstances, atMost)
-  t.equal(learner.narrow({ ...SPEC, minInstances: atMost + 2 }).maxInstances, atMost + 2)
+  t.equal(narrow(learner, SPEC).maxInstances, atMost)
+  t.equal(narrow(learner, { ...SPEC, minInstances: atMost + 2 }).maxInstances, atMost + 2)
 })
 
 t.test('H14 a service may have 16 instances, or twice as many as have begun to start', async t => {

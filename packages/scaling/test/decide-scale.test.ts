@@ -1,7 +1,8 @@
 import { createPrng } from '@waiter/base'
-import { decideScale, type ScaleSnapshot, type ScaleSpec, waiterPolicy } from '@waiter/scaling'
+import { type ScaleSnapshot, type ScaleSpec, waiterPolicy } from '@waiter/scaling'
 import * as fc from 'fast-check'
 import t from 'tap'
+import { decideScale } from '../src/policies/waiter.ts'
 import { SPEC, simulate } from './simulate.ts'
 
 function snapshotOf(facts: Partial<ScaleSnapshot>): ScaleSnapshot {

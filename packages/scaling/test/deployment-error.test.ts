@@ -1,11 +1,6 @@
-import {
-  DEFAULT_DEPLOYMENT_ERROR,
-  type DecideDeploymentErrorInput,
-  decideDeploymentError,
-  decideInstability,
-  type InstanceFacts,
-} from '@waiter/scaling'
+import { decideDeploymentError, type InstanceFacts } from '@waiter/scaling'
 import t from 'tap'
+import type { DecideDeploymentErrorInput } from '../src/deployment-error.ts'
 import { define, facts } from './instance-facts.ts'
 
 function errorOf(failed: readonly InstanceFacts[], more: Partial<DecideDeploymentErrorInput> = {}) {
@@ -15,7 +10,7 @@ function errorOf(failed: readonly InstanceFacts[], more: Partial<DecideDeploymen
     hasServed: false,
     failed,
     unhealthy: [],
-    config: DEFAULT_DEPLOYMENT_ERROR,
+    config: { minFailedInstances: 2, minHosts: 1 },
     ...more,
   })
 }
@@ -196,9 +191,4 @@ t.test('D10 the error includes the cause of the newest failure, and advice', asy
   t.match(silent, { cause: null, advice: /PORT0/ }, 'nothing is made up')
   const unhealthy = [facts([], { healthCheckStatus: 401, endedAtMs: null })]
   t.match(errorOf([], { unhealthy })?.cause, 'GET /status on port 10169 answered 401')
-})
-
-t.test('D11 one instance over its memory limit makes a service unstable', async t => {
-  t.equal(decideInstability([facts([]), facts(['memory-limit-exceeded'])]), 'not-enough-memory')
-  t.equal(decideInstability([facts([])]), undefined)
 })

@@ -1,6 +1,7 @@
-import { explainStart, type InstanceFacts, tellingLineOf } from '@waiter/scaling'
+import { explainStart, type InstanceFacts } from '@waiter/scaling'
 import type { HealthCheckFinding, ServiceDescription, Symptom } from '@waiter/services'
 import t from 'tap'
+import { tellingLineOf } from '../src/last-output.ts'
 import { define, facts } from './instance-facts.ts'
 
 const GIVEN_UP = 'never-passed-health-checks'

@@ -1,6 +1,8 @@
 import { createPrng } from '@waiter/base'
-import { FULL_PLATFORM_TIMES, FullPlatform, type Quota } from '@waiter/scaling'
+import { FullPlatform } from '@waiter/scaling'
 import t from 'tap'
+import { FULL_PLATFORM_TIMES } from '../src/full-platform.ts'
+import type { Quota } from '../src/share-capacity.ts'
 
 const STEP_MS = 500
 const ROUND_MS_MAX = 900_000

@@ -1,13 +1,7 @@
-import {
-  DEFAULT_BROKEN_SERVICE,
-  type DecideIdleInput,
-  decideBroken,
-  decideIdle,
-  scaleSpecOf,
-  statusLabel,
-} from '@waiter/scaling'
+import { DEFAULT_BROKEN_SERVICE, decideBroken, decideIdle, scaleSpecOf, statusLabel } from '@waiter/scaling'
 import type { EffectiveDescription } from '@waiter/services'
 import t from 'tap'
+import type { DecideIdleInput } from '../src/decide-garbage.ts'
 import { SPEC } from './simulate.ts'
 
 for (const [label, hasDeploymentError, requested, scheduled, healthy] of [

@@ -1,7 +1,6 @@
 import { createPrng } from '@waiter/base'
 import {
   applyLimits,
-  type ChooseVictimsInput,
   chooseSurplus,
   chooseVictims,
   DEFAULT_SCALE_LIMITS,
@@ -11,6 +10,7 @@ import {
 } from '@waiter/scaling'
 import * as fc from 'fast-check'
 import t from 'tap'
+import type { ChooseVictimsInput } from '../src/choose-victims.ts'
 
 function act(facts: {
   amount: number

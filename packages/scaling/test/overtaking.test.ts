@@ -1,9 +1,10 @@
 /** A queue that only grows: the rule by itself, and what clients see of it in the simulator's world. */
-import { decideOvertaking, type Overtaking, type OvertakingInput } from '@waiter/scaling'
+import { decideOvertaking, type Overtaking } from '@waiter/scaling'
 import type { Route } from '@waiter/scaling/simulation'
 import t from 'tap'
 import { splitLimit } from '../../leader/src/services/route-orders.ts'
 import { dealPermits } from '../../slots/src/index.ts'
+import type { OvertakingInput } from '../src/decide-overtaking.ts'
 import { NONE } from './observations.ts'
 import { run, type Sketch, within } from './world.ts'
 

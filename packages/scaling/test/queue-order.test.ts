@@ -1,5 +1,6 @@
-import { decideQueueOrder, IN_ORDER, type QueueOrder, type QueueOrderInput } from '@waiter/scaling'
+import { decideQueueOrder, IN_ORDER, type QueueOrder } from '@waiter/scaling'
 import t from 'tap'
+import type { QueueOrderInput } from '../src/decide-queue-order.ts'
 
 type Figures = Partial<Omit<QueueOrderInput, 'nowMs'>>
 

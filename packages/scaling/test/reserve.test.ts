@@ -1,6 +1,7 @@
 /** Which instances stay after a trouble, and which count as useful. */
 import { type Handover, RESERVE_SECONDS, type ScaleSpec, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
+import { narrow } from '../simulation/narrow.ts'
 import { Reserve } from '../src/learner/reserve.ts'
 import { UsefulInstances } from '../src/learner/useful-instances.ts'
 import { answered, CALM, factsOf, NONE, pass, repeat, routeAfter } from './observations.ts'
@@ -50,7 +51,7 @@ t.test('H10 a decision is due until the reserve has faded', async t => {
 
 t.test('H10 the simulator gets the reserve as a floor, within the maximum', async t => {
   const learner = pass(recall({ reserve: 4 }), 1, [CALM], FOUR)
-  const floorOf = (maxInstances: number) => learner.narrow({ minInstances: 0, maxInstances } as ScaleSpec).minInstances
+  const floorOf = (maxInstances: number) => narrow(learner, { minInstances: 0, maxInstances } as ScaleSpec).minInstances
   t.strictSame([10, 3].map(floorOf), [4, 3])
 })
 

@@ -1,6 +1,7 @@
 import { createPrng } from '@waiter/base'
-import { type Claim, type Quota, shareCapacity } from '@waiter/scaling'
+import type { Claim } from '@waiter/scaling'
 import t from 'tap'
+import { type Quota, shareCapacity } from '../src/share-capacity.ts'
 
 const UNLIMITED: Quota = { cpus: Number.POSITIVE_INFINITY, memMb: Number.POSITIVE_INFINITY, weight: 1 }
 

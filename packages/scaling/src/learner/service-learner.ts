@@ -3,8 +3,7 @@
  * and no side effects, so the leader and the simulator run the same code.
  */
 import type { CapacityFinding } from '@waiter/services'
-import type { ScaleSpec } from '../scaling-policy.ts'
-import { type GrowthLimit, limitByHosts, narrowSpec } from './bound-rules.ts'
+import { type GrowthLimit, limitByHosts } from './bound-rules.ts'
 import type { Experience, Handover } from './handover.ts'
 import { Learner } from './learner.ts'
 import type { Observation, RouteLimit } from './observation.ts'
@@ -88,15 +87,6 @@ export class ServiceLearner {
 
   get finding(): CapacityFinding {
     return this.#learner?.finding ?? {}
-  }
-
-  /** Adds these limits to what a policy is told in the simulator. The leader has the rules in `bounds/` for that. */
-  narrow(spec: ScaleSpec): ScaleSpec {
-    const minInstances = Math.max(spec.minInstances, Math.min(spec.maxInstances, Math.max(this.reserve, this.scaleOut)))
-    return {
-      ...narrowSpec({ ...spec, minInstances }, this.growthLimit),
-      concurrencyLevel: Math.min(spec.concurrencyLevel, this.level),
-    }
   }
 
   /** Returns the level, the limit and the reserve that should outlast this leader or this version. */

@@ -1,6 +1,5 @@
 import { type Logger, type RouterId, silentLogger, type Term } from '@waiter/base'
 import type { LeaderSettings } from '@waiter/leader'
-import { DEFAULT_DEPLOYMENT_ERROR } from '@waiter/scaling'
 import { FleetScheduler } from '@waiter/schedulers'
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { type LeaderParts, SimCluster } from '../sim-cluster.ts'
@@ -23,7 +22,7 @@ const LEADER_SETTINGS: LeaderSettings = {
   ...SETTINGS,
   drainTimeoutMs: 3_600_000,
   suspectAfterFailures: 5,
-  deploymentError: DEFAULT_DEPLOYMENT_ERROR,
+  deploymentError: { minFailedInstances: 2, minHosts: 1 },
 }
 
 export interface TokenWorldOptions {
