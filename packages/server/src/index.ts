@@ -11,6 +11,6 @@
  * - `tls/`: reads certificates from files.
  */
 export { findEngineSocket } from './config/engine-socket.ts'
-export { type Settings, settingsSchema } from './config/schema.ts'
+export { settingsSchema } from './config/schema.ts'
 export { SETTINGS_SHAPE, type SettingShape } from './config/settings-shape.ts'
 export { type Router, startRouter } from './router/start-router.ts'

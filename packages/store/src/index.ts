@@ -3,8 +3,7 @@
  * interface, `createMemoryStore` the reference implementation, and `openRaftStore` the replicated one. All data is held
  * in memory, and values are opaque. Every implementation passes the contract in `@waiter/testkit/store-contract`.
  */
-export { compareKeys } from './compare-keys.ts'
-export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'
+export { storeUnavailable } from './errors.ts'
 export type {
   Change,
   Key,
@@ -15,14 +14,11 @@ export type {
   SharedStore,
   Version,
   Versioned,
-  Write,
-  WriteId,
   WriteSessions,
 } from './key-value-store.ts'
-export { checkKey, checkValue, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './limits.ts'
-export { createMemoryStore, type MemoryStoreOptions } from './memory-store.ts'
+export { VALUE_BYTES_MAX } from './limits.ts'
+export { createMemoryStore } from './memory-store.ts'
 export type { ProposeOutcome } from './raft/propose.ts'
 export { openRaftStore, type RaftStore, type RaftStoreOptions } from './raft/raft-store.ts'
 export { createSplitStore } from './split-store.ts'
-export { createStoreState, type StateChange, type StoreState } from './store-state.ts'
-export type { WatchLimits } from './watch-hub.ts'
+export { createStoreState } from './store-state.ts'

@@ -3,10 +3,9 @@
  * that a remote or replicated implementation rejects exactly the same input.
  */
 export { createBufferSweeper } from './buffer-sweeper.ts'
-export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'
+export { storeLimit } from './errors.ts'
 export type {
   Change,
-  Key,
   KeyValueStore,
   OnceOutcome,
   Outcome,
@@ -15,8 +14,6 @@ export type {
   Version,
   Versioned,
   Write,
-  WriteId,
-  WriteSessions,
 } from './key-value-store.ts'
 export {
   bytesOf,
@@ -24,7 +21,6 @@ export {
   checkValue,
   checkWrites,
   divideWrites,
-  KEY_BYTES_MAX,
   VALUE_BYTES_MAX,
   WRITES_BYTES_MAX,
 } from './limits.ts'
@@ -33,5 +29,5 @@ export { WriteSession } from './raft/write-session.ts'
 export { type LazyRecord, RecordPool, readLazy } from './record-pool.ts'
 export { frameSnapshot, renderSnapshotEntry, type SnapshotEntry, type SnapshotHeader } from './snapshot-file.ts'
 export { SnapshotReader } from './snapshot-reader.ts'
-export { StoreMirror, type StoreMirrorOptions } from './store-mirror.ts'
+export { StoreMirror } from './store-mirror.ts'
 export { TextPacker } from './text-packer.ts'
