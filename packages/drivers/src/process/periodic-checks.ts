@@ -14,6 +14,8 @@ import { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 const ROTATION_CHECK_RARITY = 5
 /** While no process needs polling, the poll for exits runs once per this many memory checks, which find exits too. */
 const RESTING_POLL_RARITY = 5
+/** The interval for checking whether adopted processes have exited. */
+const ADOPTED_POLL_MS = 200
 /** Unused directories are removed once per this many memory checks. */
 const SWEEP_RARITY = 600
 /**
@@ -45,90 +47,69 @@ export interface PeriodicCheckOptions {
   isOwner(): boolean
 }
 
+/** Work that is repeated. */
+interface Round {
+  intervalMs(): number
+  run(): Promise<void>
+  /** Default: `ROUND_SHARE_MAX`. */
+  readonly shareMax?: number
+}
+
 /**
  * Starts the periodic checks of memory use (one scan of `/proc` for all instances), output file sizes and old
  * directories. A more frequent check detects the exit of adopted processes.
  */
 export function startPeriodicChecks(checks: PeriodicCheckOptions): CancelTimer {
-  const { memoryCheckIntervalMs, adoptedPollIntervalMs } = checks.options
+  const { memoryCheckIntervalMs: checkMs } = checks.options
+  const { portFilter } = checks.context
   const outputs = new OutputWatch()
-  const asOwner = (round: () => Promise<void>) => async (): Promise<void> => {
-    if (checks.isOwner()) await round()
+  const asOwner = (run: () => Promise<void>) => async (): Promise<void> => {
+    if (checks.isOwner()) await run()
   }
-  const rounds = [
-    repeat(
-      checks,
-      () => memoryCheckIntervalMs,
+  const rounds: (Round | null)[] = [
+    {
+      intervalMs: () => checkMs,
       // `isOwner` reads a file. Without services, the rarer rounds suffice to notice another owner.
-      async () => {
+      run: async () => {
         if (checks.services().size > 0 && checks.isOwner()) await checkProcesses(checks, outputs)
       },
-    ),
-    repeat(
-      checks,
-      () => memoryCheckIntervalMs * ROTATION_CHECK_RARITY,
-      asOwner(() => rotateOutputs(checks, outputs)),
-    ),
-    repeat(
-      checks,
-      () => memoryCheckIntervalMs * SWEEP_RARITY,
-      asOwner(() => sweep(checks)),
-    ),
-    repeat(
-      checks,
-      () => (polledWorkloads(checks).next().done ? memoryCheckIntervalMs * RESTING_POLL_RARITY : adoptedPollIntervalMs),
-      async () => {
+    },
+    { intervalMs: () => checkMs * ROTATION_CHECK_RARITY, run: asOwner(() => rotateOutputs(checks, outputs)) },
+    { intervalMs: () => checkMs * SWEEP_RARITY, run: asOwner(() => sweep(checks)) },
+    {
+      intervalMs: () => (polledWorkloads(checks).next().done ? checkMs * RESTING_POLL_RARITY : ADOPTED_POLL_MS),
+      run: async () => {
         for (const workload of polledWorkloads(checks)) workload.checkGone()
       },
-      GONE_SHARE_MAX,
-    ),
+      shareMax: GONE_SHARE_MAX,
+    },
     weighUsers(checks),
-    renewPortFilter(checks),
+    portFilter && { intervalMs: () => FILTER_RENEWAL_MS, run: () => portFilter.renew() },
   ]
+  const cancels = rounds.filter(round => round !== null).map(round => repeat(checks.context, round))
   return () => {
-    for (const cancel of rounds) cancel()
+    for (const cancel of cancels) cancel()
   }
 }
 
-function renewPortFilter(checks: PeriodicCheckOptions): CancelTimer {
-  const { portFilter } = checks.context
-  return portFilter === null
-    ? () => undefined
-    : repeat(
-        checks,
-        () => FILTER_RENEWAL_MS,
-        () => portFilter.renew(),
-      )
-}
-
-function weighUsers(checks: PeriodicCheckOptions): CancelTimer {
+function weighUsers(checks: PeriodicCheckOptions): Round | null {
   const { context, options } = checks
   const cgroups = context.cgroups?.services
-  if (cgroups == null) return () => undefined
+  if (cgroups == null) return null
   const heavy = new HeavyUsers(options.hostCpu)
   let users = 0
-  const round = async (): Promise<void> => {
+  const intervalMs = (): number => options.memoryCheckIntervalMs / (users > 1 ? WEIGHING.perCheck : 1)
+  const run = async (): Promise<void> => {
     if (!checks.isOwner()) return
     const usedMs = cgroups.readUsedMs()
     users = usedMs.size
     cgroups.putLast(heavy.find(usedMs, context.clock.nowMs()))
   }
-  return repeat(
-    checks,
-    () => options.memoryCheckIntervalMs / (users > 1 ? WEIGHING.perCheck : 1),
-    round,
-    WEIGHING.shareMax,
-  )
+  return { intervalMs, run, shareMax: WEIGHING.shareMax }
 }
 
-/** Runs `round` repeatedly, with a pause of `intervalMs`, or longer if rounds are expensive. Failures are logged. */
-function repeat(
-  checks: PeriodicCheckOptions,
-  intervalMs: () => number,
-  round: () => Promise<void>,
-  shareMax: number = ROUND_SHARE_MAX,
-): CancelTimer {
-  const { clock, log } = checks.context
+/** Runs a round repeatedly, with a pause of `intervalMs`, or longer if rounds are expensive. Failures are logged. */
+function repeat({ clock, log }: InstanceContext, { intervalMs, run, shareMax = ROUND_SHARE_MAX }: Round): CancelTimer {
   let isCancelled = false
   let cancelTimer: CancelTimer | undefined
   const schedule = (delayMs: number): void => {
@@ -136,7 +117,7 @@ function repeat(
     cancelTimer = clock.schedule(alignPause(clock, delayMs), () => {
       // Measure CPU time, because a busy machine makes a round slower but not more expensive.
       const before = process.cpuUsage()
-      round()
+      run()
         .catch(cause =>
           log.error({ cause: String(cause) }, 'a periodic instance check failed; retrying at the next interval'),
         )

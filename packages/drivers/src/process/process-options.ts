@@ -114,8 +114,6 @@ export interface ProcessSchedulerOptions {
   readonly readHostMemory?: () => HostMemory
   /** The processors, which limit the unfinished starts. Default: those that this process may use. */
   readonly hostCpu?: HostCpu
-  /** The interval for checking whether adopted processes have exited. Default 200 ms. */
-  readonly adoptedPollIntervalMs?: number
   /** Size at which stdout and stderr are rotated. Default 16 MiB. */
   readonly outputBytesMax?: number
   /** How output is archived. Default: it stays in the working directories only. */
@@ -157,7 +155,6 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     portFilter: null,
     portQuarantineMs: 120_000,
     memoryCheckIntervalMs: 1000,
-    adoptedPollIntervalMs: 200,
     outputBytesMax: 16 * 1024 * 1024,
     output: null,
     startsMax: 64,
