@@ -20,7 +20,7 @@ import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './limits.ts'
 import { Outbound } from './outbound.ts'
 import { Http2RequestHead } from './request-head.ts'
 import { SettingsAcks } from './settings-acks.ts'
-import { Http2Stream, type Http2StreamHandler, type StreamHost, type StreamReset } from './stream.ts'
+import { Http2Stream, type Http2StreamHandler, NO_HANDLER, type StreamHost, type StreamReset } from './stream.ts'
 import { StreamTable } from './stream-table.ts'
 import type { TurnScheduler } from './turn-scheduler.ts'
 import { type SharedBudget, WaitingStreams } from './waiting-streams.ts'
@@ -76,15 +76,6 @@ const STREAMS_BEFORE_SETTINGS_MAX = 100
 /** The payload of the PING that a graceful shutdown sends between its two GOAWAY frames. */
 const DRAIN_PING = Buffer.from('wtrdrain', 'latin1')
 const NO_PAGE: RefusalPage = { fields: [], body: Buffer.alloc(0) }
-const NO_HANDLER: Http2StreamHandler = {
-  onHead() {},
-  onInterim() {},
-  onData() {},
-  onTrailers() {},
-  onEnd() {},
-  onReset() {},
-  onDrain() {},
-}
 const Draining = { NO: 0, ANNOUNCED: 1, FINAL: 2 } as const
 
 /** One HTTP/2 connection, as client or server. Input is passed to `receive`, and output is written to the `Http2Io`. */

@@ -4,6 +4,15 @@ import { TokenBucket } from './token-bucket.ts'
 /** The kinds of frame that cost a peer almost nothing to send. Each has a rate limit. */
 export type FloodKind = 'reset' | 'settings' | 'ping' | 'empty-data' | 'window-update' | 'ignored'
 
+const LIMITS: Readonly<Record<FloodKind, readonly [burst: keyof Http2Limits, perSecond: keyof Http2Limits]>> = {
+  reset: ['resetsBurst', 'resetsPerSecond'],
+  settings: ['settingsBurst', 'settingsPerSecond'],
+  ping: ['pingsBurst', 'pingsPerSecond'],
+  'empty-data': ['emptyDataBurst', 'emptyDataPerSecond'],
+  'window-update': ['windowUpdatesBurst', 'windowUpdatesPerSecond'],
+  ignored: ['ignoredFramesBurst', 'ignoredFramesPerSecond'],
+}
+
 /** The rate limits of one connection. They are created on demand, because most peers never need them. */
 export class FloodGuard {
   readonly #limits: Http2Limits
@@ -19,27 +28,10 @@ export class FloodGuard {
   allows(kind: FloodKind): boolean {
     let bucket = this.#buckets.get(kind)
     if (bucket === undefined) {
-      bucket = this.#create(kind)
+      const [burst, perSecond] = LIMITS[kind]
+      bucket = new TokenBucket(this.#limits[burst], this.#limits[perSecond])
       this.#buckets.set(kind, bucket)
     }
     return bucket.take(this.#nowMs())
-  }
-
-  #create(kind: FloodKind): TokenBucket {
-    const limits = this.#limits
-    switch (kind) {
-      case 'reset':
-        return new TokenBucket(limits.resetsBurst, limits.resetsPerSecond)
-      case 'settings':
-        return new TokenBucket(limits.settingsBurst, limits.settingsPerSecond)
-      case 'ping':
-        return new TokenBucket(limits.pingsBurst, limits.pingsPerSecond)
-      case 'empty-data':
-        return new TokenBucket(limits.emptyDataBurst, limits.emptyDataPerSecond)
-      case 'window-update':
-        return new TokenBucket(limits.windowUpdatesBurst, limits.windowUpdatesPerSecond)
-      case 'ignored':
-        return new TokenBucket(limits.ignoredFramesBurst, limits.ignoredFramesPerSecond)
-    }
   }
 }

@@ -1,5 +1,4 @@
 import type { Socket } from 'node:net'
-import type { Http2Connection } from './connection.ts'
 import type { Http2Io } from './io.ts'
 
 /** An `Http2Io` over a socket, plain or TLS. */
@@ -39,23 +38,4 @@ export class SocketIo implements Http2Io {
   destroy(): void {
     this.#socket.destroy()
   }
-}
-
-/**
- * Connects a socket's events to an HTTP/2 connection, and starts the connection. Input is read from `'data'` events; a
- * socket with `onread` must call `connection.receive` itself. A half-close counts as a disconnect, because HTTP/2 uses
- * END_STREAM to finish sending.
- */
-export function attachSocket(socket: Socket, connection: Http2Connection): void {
-  socket.setNoDelay(true)
-  socket.on('data', (bytes: Buffer) => connection.receive(bytes, 0, bytes.length))
-  socket.on('drain', () => connection.drained())
-  socket.on('end', () => {
-    // Ignore the peer's FIN if we have already ended the connection. Our last frames may still be unsent, and the
-    // linger timeout limits the wait for them.
-    if (!connection.isOver) connection.transportClosed('connection closed')
-  })
-  socket.on('error', error => connection.transportClosed((error as NodeJS.ErrnoException).code ?? error.message))
-  socket.on('close', () => connection.transportClosed('connection closed'))
-  connection.start()
 }

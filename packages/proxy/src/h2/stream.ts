@@ -36,6 +36,17 @@ export interface Http2StreamHandler {
   onDrain(): void
 }
 
+/** A placeholder handler that ignores all events. */
+export const NO_HANDLER: Http2StreamHandler = {
+  onHead() {},
+  onInterim() {},
+  onData() {},
+  onTrailers() {},
+  onEnd() {},
+  onReset() {},
+  onDrain() {},
+}
+
 /** The part of a connection that its streams use. */
 export interface StreamHost {
   readonly role: 'server' | 'client'
@@ -112,10 +123,6 @@ export class Http2Stream implements SendSideOwner {
 
   get isPaused(): boolean {
     return this.#isPaused
-  }
-
-  get hasSentHead(): boolean {
-    return this.#hasSentHead
   }
 
   // Sending side.

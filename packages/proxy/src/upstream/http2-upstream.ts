@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { EngineContext } from '../engine/engine-context.ts'
-import { Http2Connection, type Http2ConnectionEnd, type Http2StreamHandler, SocketIo } from '../h2/index.ts'
+import { Http2Connection, NO_HANDLER, SocketIo } from '../h2/index.ts'
 import { needsProbes, probeEachSecond } from '../sockets/backend-probes.ts'
 import { connectEventOf, openUpstreamSocket, UNREACHABLE, type UpstreamTls } from '../sockets/upstream-socket.ts'
 
@@ -60,10 +60,11 @@ export class Http2Upstream {
       scheduler: context.turns,
       limits: context.http2UpstreamLimits,
       owner: {
-        onRequest: () => NOBODY,
+        // The handler is never used, because a client connection receives no requests.
+        onRequest: () => NO_HANDLER,
         onRefused: () => {},
         onCapacity: () => this.#onCapacity(),
-        onClosed: end => this.#onEnd(end),
+        onClosed: () => this.#tellClosing(),
       },
     })
     this.#listen(backend.tls)
@@ -76,11 +77,6 @@ export class Http2Upstream {
       this.connection.canRequest &&
       this.connection.streamCount < this.#context.limits.upstreamStreamsPerConnectionMax
     )
-  }
-
-  /** Whether the connection has stopped accepting new requests. */
-  get isClosing(): boolean {
-    return this.#isClosed || this.connection.isClosing
   }
 
   get bufferedBytes(): number {
@@ -140,19 +136,14 @@ export class Http2Upstream {
   }
 
   #onCapacity(): void {
-    if (this.connection.isClosing && !this.#isClosingTold) {
-      this.#isClosingTold = true
-      this.#owner.onClosing(this)
-    } else if (this.isConnected) {
-      this.#owner.onCapacity()
-    }
+    if (this.connection.isClosing && !this.#isClosingTold) this.#tellClosing()
+    else if (this.isConnected) this.#owner.onCapacity()
   }
 
-  #onEnd(_end: Http2ConnectionEnd): void {
-    if (!this.#isClosingTold) {
-      this.#isClosingTold = true
-      this.#owner.onClosing(this)
-    }
+  #tellClosing(): void {
+    if (this.#isClosingTold) return
+    this.#isClosingTold = true
+    this.#owner.onClosing(this)
   }
 
   #close(): void {
@@ -162,15 +153,4 @@ export class Http2Upstream {
     const failure = this.isConnected ? null : (this.#failure ?? { code: 'ECONNRESET' })
     this.#owner.onClosed(this, failure)
   }
-}
-
-/** A placeholder handler. It is never used, because a client connection receives no requests. */
-const NOBODY: Http2StreamHandler = {
-  onHead() {},
-  onInterim() {},
-  onData() {},
-  onTrailers() {},
-  onEnd() {},
-  onReset() {},
-  onDrain() {},
 }

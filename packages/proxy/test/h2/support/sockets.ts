@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import {
-  attachSocket,
   Http2Connection,
   type Http2ConnectionEnd,
   type Http2Stream,
@@ -160,4 +159,23 @@ export function pattern(length: number, seed: number): Buffer {
   const bytes = Buffer.alloc(length)
   for (let i = 0; i < length; i++) bytes[i] = (i * 31 + seed * 7 + (i >> 8) * 13 + (i >> 16)) & 0xff
   return bytes
+}
+
+/**
+ * Connects a socket's events to an HTTP/2 connection, and starts the connection. Input is read from `'data'` events; a
+ * socket with `onread` must call `connection.receive` itself. A half-close counts as a disconnect, because HTTP/2 uses
+ * END_STREAM to finish sending.
+ */
+function attachSocket(socket: Socket, connection: Http2Connection): void {
+  socket.setNoDelay(true)
+  socket.on('data', (bytes: Buffer) => connection.receive(bytes, 0, bytes.length))
+  socket.on('drain', () => connection.drained())
+  socket.on('end', () => {
+    // Ignore the peer's FIN if we have already ended the connection. Our last frames may still be unsent, and the
+    // linger timeout limits the wait for them.
+    if (!connection.isOver) connection.transportClosed('connection closed')
+  })
+  socket.on('error', error => connection.transportClosed((error as NodeJS.ErrnoException).code ?? error.message))
+  socket.on('close', () => connection.transportClosed('connection closed'))
+  connection.start()
 }
