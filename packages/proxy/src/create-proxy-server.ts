@@ -1,6 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AdoptedClient } from './adopted-client.ts'
 import { ClientConnection } from './client/client-connection.ts'
 import type { ClientPeer, ConnectionOwner } from './client/connection-owner.ts'
 import type { ExchangeSide } from './client/exchange-side.ts'
@@ -249,11 +248,11 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     this.#onEmpty?.()
   }
 
+  /** Without ALPN, the first bytes decide between HTTP/1.1 and HTTP/2 with prior knowledge. */
   #createPlainServer(): Server {
-    const { context } = this
-    return createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, socket =>
-      this.adoptClient(socket, { protocol: 'plain', readsStatically: context.hasStaticReads }),
-    )
+    return createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, socket => {
+      if (this.#admit(socket)) this.#connections.add(new ClientConnection(this, socket, this.context.hasStaticReads))
+    })
   }
 
   #createTlsListener(terms: TlsTerms): TlsListener {
@@ -268,27 +267,26 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
       onDropped: () => {
         this.context.counts.droppedConnectionsTotal += 1
       },
-      onSecure: socket =>
-        this.adoptClient(socket, {
-          protocol: socket.alpnProtocol === 'h2' ? 'h2' : 'http/1.1',
-          readsStatically: false,
-        }),
+      onSecure: socket => {
+        if (!this.#admit(socket)) return
+        const isHttp2 = socket.alpnProtocol === 'h2'
+        this.#connections.add(isHttp2 ? new Http2Client(this, socket) : new ClientConnection(this, socket, false))
+      },
     })
     this.#tlsListeners.add(listener)
     return listener
   }
 
-  /** Takes over an accepted connection. All listeners use this entry point. */
-  adoptClient(socket: Socket, { protocol, readsStatically }: AdoptedClient): void {
+  /** Decides whether to take over an accepted connection, and drops it otherwise. All listeners use this entry point. */
+  #admit(socket: Socket): boolean {
     if (this.context.isDraining || !this.context.clientRoom.admits()) {
       this.context.counts.droppedConnectionsTotal += 1
       socket.on('error', () => undefined)
       socket.destroy()
-      return
+      return false
     }
     this.#vanishedClients.start()
-    if (protocol === 'h2') this.#connections.add(new Http2Client(this, socket))
-    else this.#connections.add(new ClientConnection(this, socket, readsStatically))
+    return true
   }
 
   #closeUpstreams(scope: 'idle' | 'all'): void {

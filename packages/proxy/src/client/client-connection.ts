@@ -67,7 +67,11 @@ export class ClientConnection implements SocketListener {
   /** Set if the current response is chunked. */
   chunks: ChunkWriter | null = null
 
-  /** @param socket must allow half-open connections, and must be paused if `readsStatically` is true */
+  /**
+   * @param socket must allow half-open connections, and must be paused if `readsStatically` is true
+   * @param readsStatically whether it is a plain TCP socket that may read straight into the one buffer that all sockets
+   * share. Other sockets deliver their input through Node's `'data'` events, which allocate a buffer per read.
+   */
   constructor(owner: ConnectionOwner, socket: Socket, readsStatically: boolean) {
     this.#owner = owner
     this.context = owner.context
