@@ -13,9 +13,8 @@ import { Relay, type RelayOwner } from '../relay/relay.ts'
 import { trailerFields } from '../relay/request-fields.ts'
 import { TranslatingClient } from '../relay/translating-client.ts'
 import { BodyReader, type TakePiece } from './body-reader.ts'
-import { type PieceSink, PieceWriter } from './piece-writer.ts'
+import { type PieceSink, PieceWriter, toBytes } from './piece-writer.ts'
 
-const NO_BODY = Buffer.alloc(0)
 /** A response with a body up to this size is written as one string. */
 const TEXT_BODY_BYTES_MAX = 8 * 1024
 
@@ -261,11 +260,6 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     const connection = renderConnection(keepAlive, head.minorVersion)
     return renderOwnHead(context, { status: response.status, headers: response.headers, framing, connection })
   }
-}
-
-function toBytes(body: string | Uint8Array | undefined): Buffer {
-  if (body === undefined) return NO_BODY
-  return typeof body === 'string' ? Buffer.from(body, 'utf8') : Buffer.from(body.buffer, body.byteOffset, body.length)
 }
 
 /** @param isChunked false for HTTP/1.0, where the body is unframed and ends when the connection closes */

@@ -1,5 +1,7 @@
 import type { StreamWriter } from '../contract/exchange.ts'
 
+const NO_BODY = Buffer.alloc(0)
+
 /** The destination of a streamed response: a connection or an HTTP/2 stream. */
 export interface PieceSink {
   /** The number of octets that have not been sent to the client yet. */
@@ -69,4 +71,10 @@ export class PieceWriter implements StreamWriter {
     this.#isOver = true
     this.onClosed?.()
   }
+}
+
+/** Returns the bytes of a body that is sent in one piece. */
+export function toBytes(body: string | Uint8Array | undefined): Buffer {
+  if (body === undefined) return NO_BODY
+  return typeof body === 'string' ? Buffer.from(body, 'utf8') : Buffer.from(body.buffer, body.byteOffset, body.length)
 }

@@ -1,4 +1,5 @@
 import type { Writable } from '@waiter/base'
+import type { ProxyLimits } from '../contract/limits.ts'
 import { HEX_VALUE, IS_TARGET, IS_TOKEN, IS_VALUE } from './char-tables.ts'
 import type { FieldTable } from './field-table.ts'
 import { findControl, SHORT_VALUE_BYTES } from './long-values.ts'
@@ -10,11 +11,7 @@ export const Scan = { MORE: 0, DONE: 1, BAD: 2 } as const
 export type StartLine = 'request' | 'response' | 'none'
 
 /** The size limits of a message head. */
-export interface HeadLimits {
-  readonly headBytesMax: number
-  readonly headFieldsMax: number
-  readonly targetBytesMax: number
-}
+export type HeadLimits = Pick<ProxyLimits, 'headBytesMax' | 'headFieldsMax' | 'targetBytesMax'>
 
 const START = 0
 const METHOD = 1

@@ -3,7 +3,7 @@ import type { Exchange, ForwardTarget, OwnResponse, StreamWriter } from '../cont
 import type { EngineContext } from '../engine/engine-context.ts'
 import type { HoldingRequest } from '../engine/shares.ts'
 import { BodyReader, type TakePiece } from '../exchanges/body-reader.ts'
-import { PieceWriter } from '../exchanges/piece-writer.ts'
+import { PieceWriter, toBytes } from '../exchanges/piece-writer.ts'
 import { FieldCode } from '../h1/field-table.ts'
 import { ErrorCode, type HeaderField, type Http2RequestHead, type Http2Stream, type StreamReset } from '../h2/index.ts'
 import { collectTrailers } from '../relay/fields.ts'
@@ -12,7 +12,6 @@ import { Relay, type RelayOwner } from '../relay/relay.ts'
 import { type ClientStreamOwner, Http2ClientStream } from './http2-client-stream.ts'
 import { renderOwnFields } from './own-fields.ts'
 
-const NO_BODY = Buffer.alloc(0)
 /** About the size of the objects of a waiting stream. They count as memory, because no limit on connections bounds them. */
 const STREAM_BYTES = 4 * 1024
 
@@ -246,9 +245,4 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
     this.#reader?.failClientGone()
     return !this.isFinished
   }
-}
-
-function toBytes(body: string | Uint8Array | undefined): Buffer {
-  if (body === undefined) return NO_BODY
-  return typeof body === 'string' ? Buffer.from(body, 'utf8') : Buffer.from(body.buffer, body.byteOffset, body.length)
 }

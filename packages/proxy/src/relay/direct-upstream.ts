@@ -1,3 +1,4 @@
+import { withBrackets } from '@waiter/base'
 import type { ForwardTarget } from '../contract/exchange.ts'
 import { Framing } from '../h1/body-decoder.ts'
 import { renderRequestHead, renderResponseHead } from '../h1/head-writer.ts'
@@ -36,7 +37,7 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
     const { host, port, requestTarget, extraRequestHead, requestId, renamedHost } = this.target
     const { client, head } = this.#front
     // An HTTP/1.0 request may come without a Host header, so use the backend's address in that case.
-    const authority = head.authority === '' ? renderAuthority(host, port) : head.authority
+    const authority = head.authority === '' ? `${withBrackets(host)}:${port}` : head.authority
     const policy = this.context.policy.hiding(this.target.hiddenCookies)
     this.text = renderRequestHead(head, policy, extraRequestHead + idLineOf(requestId), authority, requestTarget)
     if (renamedHost !== undefined) this.text = renameInHead(this.text, renamedHost)
@@ -86,8 +87,4 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
       lines += `connection: upgrade\r\nupgrade: ${head.upgradeProtocol}\r\n`
     return renderResponseHead(head, this.context.policy.hiding(this.target.hiddenCookies), lines)
   }
-}
-
-function renderAuthority(host: string, port: number): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -1,3 +1,4 @@
+import { withBrackets } from '@waiter/base'
 import type { ForwardTarget } from '../contract/exchange.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { Http2UpstreamSide } from './http2-upstream-side.ts'
@@ -22,12 +23,8 @@ export function openUpstreamSide(
     target: requestTarget,
     changedField: changedRequestField,
     renamedHost: target.renamedHost,
-    defaultAuthority: head.authority === '' ? authorityOf(target) : '',
+    defaultAuthority: head.authority === '' ? `${withBrackets(target.host)}:${target.port}` : '',
   }
   if (protocol === 'http' || protocol === 'https') return new TranslatingUpstream(context, target, request, handler)
   return new Http2UpstreamSide(context, protocol === 'h2' ? context.upstreamTls : undefined, target, request, handler)
-}
-
-function authorityOf({ host, port }: ForwardTarget): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
