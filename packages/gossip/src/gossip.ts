@@ -5,10 +5,10 @@ import { jittered, sample } from './chance.ts'
 import { LocalHealth } from './local-health.ts'
 import { type Address, type Claim, isPresent, type Member, type MemberId } from './member.ts'
 import { Membership, type MembershipContext } from './membership.ts'
-import type { Effect, Packet, StreamMessage } from './message.ts'
+import type { Effect, Packet, PacketBody, StreamMessage } from './message.ts'
 import { claimBytes, encodePacket } from './packet-codec.ts'
 import { isAddress, isMemberId } from './parse.ts'
-import { type PacketBody, Prober } from './prober.ts'
+import { Prober } from './prober.ts'
 import { RowMap, type WriteOutcome } from './rows/row-map.ts'
 import { RowSpreader } from './rows/row-spreader.ts'
 import type { RowEntry } from './rows/row-types.ts'
@@ -178,7 +178,8 @@ export class Gossip {
     this.#membership.tick(nowMs)
     if (nowMs >= this.#nextSweepAtMs) this.#sweep(nowMs)
     if (nowMs >= this.#nextGossipAtMs) this.#gossip(nowMs)
-    if (nowMs >= this.#spreader.nextAtMs) this.#emitAll(this.#spreader.spread(this.#membership.table.present(), nowMs))
+    if (nowMs >= this.#spreader.nextAtMs)
+      for (const effect of this.#spreader.spread(this.#membership.table.present(), nowMs)) this.#emit(effect)
     if (nowMs >= this.#nextPushPullAtMs) this.#pushPull(nowMs)
     if (nowMs >= this.#nextHealAtMs) this.#heal(nowMs)
   }
@@ -441,10 +442,6 @@ export class Gossip {
     })
     if (body.kind === 'gossip' && claims.length === 0) return
     this.#emit({ kind: 'packet', to, packet: { ...bare, claims: [...bare.claims, ...claims] } })
-  }
-
-  #emitAll(effects: readonly Effect[]): void {
-    for (const effect of effects) this.#emit(effect)
   }
 
   /**

@@ -4,7 +4,7 @@
  * pure: the caller supplies time, randomness, packets and streams. `@waiter/gossip/node` runs it over UDP and TLS.
  */
 export { Gossip, type GossipOptions, type GossipStatus } from './gossip.ts'
-export type { Address, Claim, Member, MemberId, MemberState } from './member.ts'
+export type { Address, Claim, Member, MemberChange, MemberId, MemberState } from './member.ts'
 export type { Effect, Packet, StreamMessage } from './message.ts'
 export { encodePacket, parsePacket } from './packet-codec.ts'
 export { isAddress, isMemberId, MalformedMessage } from './parse.ts'

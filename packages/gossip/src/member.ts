@@ -21,12 +21,15 @@ export interface Claim {
 }
 
 /** The local view of another member. */
-export interface Member {
-  readonly id: MemberId
-  readonly address: Address
-  readonly incarnation: number
-  readonly state: MemberState
+export interface Member extends Omit<Claim, 'from'> {
   readonly sinceMs: number
+}
+
+/** A member appeared, changed its state, or was forgotten (`reaped`). */
+export interface MemberChange {
+  readonly id: MemberId
+  readonly state: MemberState | 'reaped'
+  readonly previous: MemberState | undefined
 }
 
 /** The precedence of states. For the same incarnation, the higher rank wins (M1). */

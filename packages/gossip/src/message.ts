@@ -1,24 +1,17 @@
-import type { Address, Claim, MemberId } from './member.ts'
+import type { Address, Claim, MemberChange, MemberId } from './member.ts'
 import type { Digest, RowDelta } from './rows/row-types.ts'
 
-interface PacketBase {
-  readonly from: MemberId
-  readonly claims: readonly Claim[]
-}
-
 /** A UDP message. Membership updates (claims) are piggybacked in the remaining space of every packet. */
-export type Packet =
+export type Packet = PacketBody & { readonly from: MemberId; readonly claims: readonly Claim[] }
+
+/** A packet before claims are added. */
+export type PacketBody =
   /** `to` names the recipient, so that another process at a reused address does not answer (P5). */
-  | (PacketBase & { readonly kind: 'ping'; readonly sequence: number; readonly to: MemberId; readonly view: number })
-  | (PacketBase & { readonly kind: 'ack'; readonly sequence: number; readonly view: number })
-  | (PacketBase & { readonly kind: 'nack'; readonly sequence: number })
-  | (PacketBase & {
-      readonly kind: 'pingReq'
-      readonly sequence: number
-      readonly to: MemberId
-      readonly address: Address
-    })
-  | (PacketBase & { readonly kind: 'gossip' })
+  | { readonly kind: 'ping'; readonly sequence: number; readonly to: MemberId; readonly view: number }
+  | { readonly kind: 'ack'; readonly sequence: number; readonly view: number }
+  | { readonly kind: 'nack'; readonly sequence: number }
+  | { readonly kind: 'pingReq'; readonly sequence: number; readonly to: MemberId; readonly address: Address }
+  | { readonly kind: 'gossip' }
 
 /** A stream message. The reply is sent on the same stream. */
 export type StreamMessage =
@@ -43,13 +36,7 @@ export type StreamMessage =
 export type Effect =
   | { readonly kind: 'packet'; readonly to: Address; readonly packet: Packet }
   | { readonly kind: 'stream'; readonly to: Address; readonly message: StreamMessage }
-  /** A member appeared, changed its state, or was forgotten (`reaped`). */
-  | {
-      readonly kind: 'member'
-      readonly id: MemberId
-      readonly state: Claim['state'] | 'reaped'
-      readonly previous: Claim['state'] | undefined
-    }
+  | ({ readonly kind: 'member' } & MemberChange)
   /** The key-value state (row) that another member publishes has changed. */
   | { readonly kind: 'row'; readonly id: MemberId }
   /** Another process uses this member's id, or peers still have the record of an earlier process with this id. */

@@ -3,7 +3,7 @@ import type { ToBeat } from './beat.ts'
 import { sample, shuffled } from './chance.ts'
 import type { Address, Claim, Member, MemberId } from './member.ts'
 import type { Membership, MembershipContext } from './membership.ts'
-import type { Packet } from './message.ts'
+import type { Packet, PacketBody } from './message.ts'
 
 interface Probe {
   readonly target: Member
@@ -40,17 +40,19 @@ const NACK_SHARE = 0.8
  */
 export type SendPacket = (to: Address, packet: PacketBody, first?: Claim) => void
 
-/** A packet before claims are added. */
-export type PacketBody = Packet extends infer P ? (P extends Packet ? Omit<P, 'claims' | 'from'> : never) : never
+export interface ProberOptions {
+  readonly random: Prng
+  readonly toBeat: ToBeat
+  readonly send: SendPacket
+  readonly sync: (to: Address) => void
+  readonly nowMs: number
+}
 
 /** P1–P6: the failure detector. It probes one member in each period. */
 export class Prober {
   readonly #context: MembershipContext
   readonly #membership: Membership
-  readonly #random: Prng
-  readonly #toBeat: ToBeat
-  readonly #send: SendPacket
-  readonly #sync: (to: Address) => void
+  readonly #options: ProberOptions
   #round: MemberId[] = []
   #probe: Probe | undefined
   readonly #relays = new Map<number, Relay>()
@@ -58,24 +60,11 @@ export class Prober {
   #nextAtMs: number
   failures = 0
 
-  constructor(
-    context: MembershipContext,
-    membership: Membership,
-    how: {
-      readonly random: Prng
-      readonly toBeat: ToBeat
-      readonly send: SendPacket
-      readonly sync: (to: Address) => void
-      readonly nowMs: number
-    },
-  ) {
+  constructor(context: MembershipContext, membership: Membership, options: ProberOptions) {
     this.#context = context
     this.#membership = membership
-    this.#random = how.random
-    this.#toBeat = how.toBeat
-    this.#send = how.send
-    this.#sync = how.sync
-    this.#nextAtMs = how.nowMs + how.random.next() * context.settings.probeIntervalMs
+    this.#options = options
+    this.#nextAtMs = options.nowMs + options.random.next() * context.settings.probeIntervalMs
   }
 
   get nextAtMs(): number {
@@ -107,13 +96,13 @@ export class Prober {
       this.#probe = undefined
       this.#context.health.improve()
       // P7: only an answered probe may end its period early.
-      this.#nextAtMs = this.#toBeat(this.#nextAtMs, nowMs)
+      this.#nextAtMs = this.#options.toBeat(this.#nextAtMs, nowMs)
       return
     }
     const relay = this.#relays.get(sequence)
     if (relay === undefined) return
     this.#relays.delete(sequence)
-    this.#send(relay.requester, { kind: 'ack', sequence: relay.sequence, view: this.#membership.viewHash() })
+    this.#options.send(relay.requester, { kind: 'ack', sequence: relay.sequence, view: this.#membership.viewHash() })
   }
 
   /**
@@ -136,7 +125,7 @@ export class Prober {
       endAtMs: nowMs + timeoutMs * this.#context.settings.awarenessMax,
       hasNacked: false,
     })
-    this.#send(request.address, { kind: 'ping', sequence, to: request.to, view: this.#membership.viewHash() })
+    this.#options.send(request.address, { kind: 'ping', sequence, to: request.to, view: this.#membership.viewHash() })
   }
 
   #start(nowMs: number): void {
@@ -146,7 +135,7 @@ export class Prober {
     if (this.#probe !== undefined || this.#membership.hasLeft) return
     const target = this.#nextTarget()
     if (target === undefined) {
-      this.#nextAtMs = this.#toBeat(this.#nextAtMs, nowMs)
+      this.#nextAtMs = this.#options.toBeat(this.#nextAtMs, nowMs)
       return
     }
     const sequence = this.#nextSequence()
@@ -162,7 +151,11 @@ export class Prober {
     // P6 (Lifeguard's buddy system): a ping to a suspect always carries the suspicion, so that the suspect can refute
     // it.
     const first = target.state === 'suspect' ? this.#membership.claimOf(target) : undefined
-    this.#send(target.address, { kind: 'ping', sequence, to: target.id, view: this.#membership.viewHash() }, first)
+    this.#options.send(
+      target.address,
+      { kind: 'ping', sequence, to: target.id, view: this.#membership.viewHash() },
+      first,
+    )
   }
 
   /** P1: probes members in random order, each once per cycle. */
@@ -174,7 +167,7 @@ export class Prober {
       }
       this.#round = shuffled(
         this.#membership.table.present().map(({ id }) => id),
-        this.#random,
+        this.#options.random,
       )
     }
     return undefined
@@ -190,11 +183,11 @@ export class Prober {
     if (!rules.asksOthers()) return
     const { target, sequence } = probe
     const others = this.#membership.table.present().filter(({ id, state }) => id !== target.id && state === 'alive')
-    const relays = sample(others, settings.indirectProbes, this.#random)
+    const relays = sample(others, settings.indirectProbes, this.#options.random)
     probe.relays = relays.length
     probe.nacksWanted = relays.length
     for (const relay of relays) {
-      this.#send(relay.address, { kind: 'pingReq', sequence, to: target.id, address: target.address })
+      this.#options.send(relay.address, { kind: 'pingReq', sequence, to: target.id, address: target.address })
     }
     emit({ kind: 'stream', to: target.address, message: { kind: 'ping', from: self.id, to: target.id, sequence } })
   }
@@ -209,7 +202,7 @@ export class Prober {
     if (member?.incarnation !== probe.target.incarnation) return
     this.#membership.suspect(member, nowMs)
     // P6: UDP does not seem to reach the suspect, so tell it of the suspicion by a full state exchange over a stream.
-    this.#sync(member.address)
+    this.#options.sync(member.address)
   }
 
   #tickRelays(nowMs: number): void {
@@ -217,7 +210,7 @@ export class Prober {
       if (nowMs >= relay.endAtMs) this.#relays.delete(sequence)
       else if (nowMs >= relay.nackAtMs && !relay.hasNacked) {
         relay.hasNacked = true
-        this.#send(relay.requester, { kind: 'nack', sequence: relay.sequence })
+        this.#options.send(relay.requester, { kind: 'nack', sequence: relay.sequence })
       }
     }
   }

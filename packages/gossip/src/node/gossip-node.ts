@@ -13,8 +13,8 @@ import {
   type GossipStatus,
   MalformedMessage,
   type Member,
+  type MemberChange,
   type MemberId,
-  type MemberState,
   parsePacket,
   parseStreamMessage,
   type RowEntry,
@@ -44,11 +44,7 @@ export interface GossipNodeOptions {
   readonly onRow?: (id: MemberId) => void
   /** Called if a bug has stopped this member. The log has the details. */
   readonly onFailed?: () => void
-  readonly onMember?: (change: {
-    readonly id: MemberId
-    readonly state: MemberState | 'reaped'
-    readonly previous: MemberState | undefined
-  }) => void
+  readonly onMember?: (change: MemberChange) => void
 }
 
 /** The metrics of the state machine and of the network. */

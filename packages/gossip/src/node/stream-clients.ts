@@ -11,32 +11,25 @@ const RETRY_AFTER_MS = 500
 /** The limit on open streams. Beyond it, a message that needs a new stream fails. */
 const STREAMS_MAX = 1_024
 
+export interface StreamClientsOptions {
+  readonly answer: AnswerFrame
+  readonly onFailed: (address: Address) => void
+  readonly nowMs: () => number
+  readonly traffic: Traffic
+}
+
 /** The outgoing streams to peers, which are opened on demand. */
 export class StreamClients {
   readonly #key: ClusterKey
-  readonly #answer: AnswerFrame
-  readonly #onFailed: (address: Address) => void
-  readonly #nowMs: () => number
-  readonly #traffic: Traffic
+  readonly #options: StreamClientsOptions
   readonly #sockets = new Map<Address, TLSSocket>()
   readonly #failedAtMs = new Map<Address, number>()
   #isStopped = false
   failures = 0
 
-  constructor(
-    key: ClusterKey,
-    how: {
-      readonly answer: AnswerFrame
-      readonly onFailed: (address: Address) => void
-      readonly nowMs: () => number
-      readonly traffic: Traffic
-    },
-  ) {
+  constructor(key: ClusterKey, options: StreamClientsOptions) {
     this.#key = key
-    this.#answer = how.answer
-    this.#onFailed = how.onFailed
-    this.#nowMs = how.nowMs
-    this.#traffic = how.traffic
+    this.#options = options
   }
 
   get size(): number {
@@ -51,7 +44,7 @@ export class StreamClients {
       return
     }
     const frame = encodeFrame(text)
-    this.#traffic.bytesSent += frame.length
+    this.#options.traffic.bytesSent += frame.length
     socket.write(frame)
     if (socket.writableLength > BUFFERED_BYTES_MAX) socket.destroy()
   }
@@ -68,7 +61,7 @@ export class StreamClients {
 
   #open(address: Address): TLSSocket | undefined {
     const failedAtMs = this.#failedAtMs.get(address)
-    if (failedAtMs !== undefined && failedAtMs + RETRY_AFTER_MS > this.#nowMs()) return undefined
+    if (failedAtMs !== undefined && failedAtMs + RETRY_AFTER_MS > this.#options.nowMs()) return undefined
     if (this.#sockets.size >= STREAMS_MAX) return undefined
     const { name, streams } = this.#key
     const socket = connect({
@@ -94,18 +87,18 @@ export class StreamClients {
       if (!isProved) this.#noteFailure(address)
       this.#fail(address)
     })
-    serveFrames(socket, this.#answer, this.#traffic)
+    serveFrames(socket, this.#options.answer, this.#options.traffic)
     return socket
   }
 
   #noteFailure(address: Address): void {
     if (this.#failedAtMs.size >= STREAMS_MAX) this.#failedAtMs.clear()
-    this.#failedAtMs.set(address, this.#nowMs())
+    this.#failedAtMs.set(address, this.#options.nowMs())
   }
 
   #fail(address: Address): void {
     if (this.#isStopped) return
     this.failures++
-    this.#onFailed(address)
+    this.#options.onFailed(address)
   }
 }

@@ -33,8 +33,6 @@ export class RowMap {
   readonly #rules: Rules
   readonly #own: Row
   readonly #rows = new Map<MemberId, Row>()
-  /** How often this member's row moved to a new generation because a peer had a later version of it. */
-  ownRestarts = 0
 
   constructor(options: RowMapOptions) {
     this.#options = options
@@ -112,7 +110,6 @@ export class RowMap {
     if (position === undefined || !this.#rules.isLater(position, this.#own.position)) return false
     if (!this.#rules.goesAboveEarlierLife()) return false
     this.#own.generation = position.generation + 1 + this.#options.random.below(GENERATION_STEP_MAX)
-    this.ownRestarts++
     return true
   }
 

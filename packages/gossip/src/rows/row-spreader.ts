@@ -20,13 +20,18 @@ const ROW_OVERHEAD_BYTES = 128
  */
 const STRANGERS_MAX = 1_024
 
+export interface RowSpreaderOptions {
+  readonly self: MemberId
+  readonly settings: GossipSettings
+  readonly random: Prng
+  /** Called when another member's row has changed. */
+  readonly onRow: (id: MemberId) => void
+}
+
 /** D1–D5, D8: sends rows to peers that lack them, and requests missing versions after a gap. */
 export class RowSpreader {
-  readonly #self: MemberId
+  readonly #options: RowSpreaderOptions
   readonly #rows: RowMap
-  readonly #settings: GossipSettings
-  readonly #random: Prng
-  readonly #onRow: (id: MemberId) => void
   /** For each peer, the generation and version of every member's row that the peer is known to have. */
   readonly #knownBy = new Map<MemberId, Map<MemberId, RowPosition>>()
   /**
@@ -39,20 +44,8 @@ export class RowSpreader {
   gaps = 0
   refused = 0
 
-  constructor(
-    options: {
-      readonly self: MemberId
-      readonly settings: GossipSettings
-      readonly random: Prng
-      /** Called when another member's row has changed. */
-      readonly onRow: (id: MemberId) => void
-    },
-    rows: RowMap,
-  ) {
-    this.#self = options.self
-    this.#settings = options.settings
-    this.#random = options.random
-    this.#onRow = options.onRow
+  constructor(options: RowSpreaderOptions, rows: RowMap) {
+    this.#options = options
     this.#rows = rows
   }
 
@@ -62,10 +55,11 @@ export class RowSpreader {
 
   /** D1: in a small group, sends this member's row to all peers. In a large one, sends all rows to a few peers. */
   spread(peers: readonly Member[], nowMs: number): Effect[] {
-    this.#nextAtMs = nowMs + this.#settings.rowIntervalMs
-    const isMesh = peers.length < this.#settings.fullMeshMax
-    const targets = isMesh ? peers : sample(peers, this.#settings.rowFanOut, this.#random)
-    const owners = isMesh ? [this.#self] : this.#rows.owners()
+    const { self, settings, random } = this.#options
+    this.#nextAtMs = nowMs + settings.rowIntervalMs
+    const isMesh = peers.length < settings.fullMeshMax
+    const targets = isMesh ? peers : sample(peers, settings.rowFanOut, random)
+    const owners = isMesh ? [self] : this.#rows.owners()
     const effects: Effect[] = []
     for (const { id, address } of targets) {
       for (const message of this.#messagesFor(id, owners, nowMs)) effects.push({ kind: 'stream', to: address, message })
@@ -81,7 +75,7 @@ export class RowSpreader {
    * it has.
    */
   answer(peer: MemberId, digest: Digest, nowMs: number): StreamMessage[] {
-    if (this.#rows.noteOwn(digest.get(this.#self))) this.isDirty = true
+    if (this.#rows.noteOwn(digest.get(this.#options.self))) this.isDirty = true
     this.#knownBy.set(peer, new Map(digest))
     return this.#messagesFor(peer, this.#rows.owners(), nowMs)
   }
@@ -102,7 +96,7 @@ export class RowSpreader {
     const wanted = new Map<MemberId, RowPosition>()
     const known = this.#knownOf(message.from)
     for (const delta of message.rows) {
-      const isKnown = delta.owner === this.#self || isMember(delta.owner)
+      const isKnown = delta.owner === this.#options.self || isMember(delta.owner)
       const outcome = isKnown ? this.#rows.merge(delta, nowMs) : 'refused'
       if (!isKnown && this.#strangers.size < STRANGERS_MAX) this.#strangers.add(delta.owner)
       if (outcome === 'gap') {
@@ -111,17 +105,17 @@ export class RowSpreader {
       } else if (outcome === 'refused') this.refused++
       else {
         known.set(delta.owner, { generation: delta.generation, version: delta.version })
-        if (outcome === 'applied') this.#onRow(delta.owner)
-        if (outcome === 'applied' || delta.owner === this.#self) this.isDirty = true
+        if (outcome === 'applied') this.#options.onRow(delta.owner)
+        if (outcome === 'applied' || delta.owner === this.#options.self) this.isDirty = true
       }
     }
-    return wanted.size === 0 ? [] : [{ kind: 'want', from: this.#self, digest: wanted }]
+    return wanted.size === 0 ? [] : [{ kind: 'want', from: this.#options.self, digest: wanted }]
   }
 
   /** D8: returns a request for a row that was rejected earlier because its owner was still unknown. */
   wantRefused(owner: MemberId): StreamMessage | undefined {
     if (!this.#strangers.delete(owner)) return undefined
-    return { kind: 'want', from: this.#self, digest: new Map([[owner, { generation: 0, version: 0 }]]) }
+    return { kind: 'want', from: this.#options.self, digest: new Map([[owner, { generation: 0, version: 0 }]]) }
   }
 
   /** Forgets which rows a peer has, because messages to it may have been lost. The next change resends everything. */
@@ -142,16 +136,15 @@ export class RowSpreader {
       bytes += ROW_OVERHEAD_BYTES + deltaBytes(delta)
       rows.push(delta)
       if (bytes < MESSAGE_BYTES_WANTED) continue
-      messages.push({ kind: 'rows', from: this.#self, rows })
+      messages.push({ kind: 'rows', from: this.#options.self, rows })
       rows = []
       bytes = 0
     }
-    if (rows.length > 0) messages.push({ kind: 'rows', from: this.#self, rows })
+    if (rows.length > 0) messages.push({ kind: 'rows', from: this.#options.self, rows })
     return messages
   }
 
   #knownOf(peer: MemberId): Map<MemberId, RowPosition> {
-    const known = this.#knownBy.getOrInsertComputed(peer, () => new Map<MemberId, RowPosition>())
-    return known
+    return this.#knownBy.getOrInsertComputed(peer, () => new Map<MemberId, RowPosition>())
   }
 }

@@ -68,11 +68,7 @@ export class Row {
 
   /** Returns all values that are neither deleted nor expired. */
   values(nowMs: number): Map<string, string> {
-    const values = new Map<string, string>()
-    for (const [key, { value, expiresAtMs }] of this.#entries) {
-      if (value !== undefined && expiresAtMs > nowMs) values.set(key, value)
-    }
-    return values
+    return new Map(this.entries('', nowMs).map(({ key, value }) => [key, value]))
   }
 
   /** The current entries whose keys start with `prefix`. */
@@ -156,14 +152,11 @@ export class Row {
   }
 }
 
-function sizeOf(key: string, { value }: Entry): number {
+function sizeOf(key: string, { value }: Pick<Entry, 'value'>): number {
   return ENTRY_OVERHEAD_BYTES + key.length + (value?.length ?? 0)
 }
 
 /** The maximum number of bytes that a delta adds. */
 export function deltaBytes(delta: RowDelta): number {
-  return delta.entries.reduce(
-    (sum, { key, value }) => sum + ENTRY_OVERHEAD_BYTES + key.length + (value?.length ?? 0),
-    0,
-  )
+  return delta.entries.reduce((sum, entry) => sum + sizeOf(entry.key, entry), 0)
 }
