@@ -1,6 +1,6 @@
 import type { Logger } from '@waiter/base'
 import { assertNever } from '@waiter/base'
-import type { MemberChange } from './gossip-member.ts'
+import type { MemberChange } from '@waiter/gossip'
 
 const WINDOW_MS = 60_000
 /**

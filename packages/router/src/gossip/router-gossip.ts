@@ -1,10 +1,10 @@
 import type { CancelTimer, InstanceId, Logger, RouterId, ServiceId } from '@waiter/base'
-import type { MemberId } from '@waiter/gossip'
+import type { MemberChange, MemberId } from '@waiter/gossip'
 import type { PeerChange } from '@waiter/protocol'
-import type { EjectionReport } from '@waiter/slots'
+import type { EjectionReport, Suspicion } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import { AdviceBoard } from './advice-board.ts'
-import type { GossipMember, MemberChange } from './gossip-member.ts'
+import type { GossipMember } from './gossip-member.ts'
 import { MemberLog } from './member-log.ts'
 import {
   ABOUT_KEY,
@@ -55,10 +55,6 @@ const LOOP_EVERY = 10
 /** The limit on seed addresses, through which this router contacts routers that are not gossip members yet. */
 const SEEDS_MAX = 1_024
 
-interface Shared {
-  readonly untilMs: number
-}
-
 /**
  * Publishes this router's identity, load and ejections by gossip, and reads those of other routers. The data is only
  * advisory, so a router also works without gossip.
@@ -68,7 +64,8 @@ export class RouterGossip {
   readonly #options: RouterGossipOptions
   readonly #memberLog: MemberLog
   readonly #seeds = new Map<RouterId, string>()
-  readonly #shared = new Map<ServiceId, ReadonlyMap<InstanceId, Shared>>()
+  /** When each published ejection ends. */
+  readonly #shared = new Map<ServiceId, ReadonlyMap<InstanceId, number>>()
   #sharedCount = 0
   #ejections = 0
   /** The number of ejections that were not published because a count or size limit was reached. */
@@ -140,17 +137,17 @@ export class RouterGossip {
 
   /** Checks whether gossip considers this router process alive. A suspected member counts as alive. */
   reaches(routerId: RouterId): boolean {
-    const member = this.#member
-    if (member === undefined) return false
-    return member
-      .members()
-      .some(({ id, state }) => (state === 'alive' || state === 'suspect') && aboutOf(member, id)?.routerId === routerId)
+    return this.#listPresent().some(about => about.routerId === routerId)
   }
 
   /** Lists the URLs of the routers that gossip has not declared dead. */
   listUrls(): readonly string[] {
+    return this.#listPresent().map(({ httpUrl }) => httpUrl)
+  }
+
+  #listPresent(): readonly AboutRouter[] {
     const present = this.#member?.members().filter(({ state }) => state === 'alive' || state === 'suspect') ?? []
-    return present.flatMap(({ id }) => aboutOf(this.#member, id)?.httpUrl ?? [])
+    return present.flatMap(({ id }) => aboutOf(this.#member, id) ?? [])
   }
 
   /** Returns the ejections that other routers report for a service's instances. */
@@ -164,25 +161,21 @@ export class RouterGossip {
     this.#share(this.#member, runtime.id, runtime.machine.suspicions())
   }
 
-  #share(
-    member: GossipMember,
-    serviceId: ServiceId,
-    suspicions: ReturnType<ServiceRuntime['machine']['suspicions']>,
-  ): void {
+  #share(member: GossipMember, serviceId: ServiceId, suspicions: readonly Suspicion[]): void {
     const nowMs = this.#options.nowMs()
     const before = this.#shared.get(serviceId)
-    const now = new Map<InstanceId, Shared>()
+    const now = new Map<InstanceId, number>()
     for (const { instanceId, untilMs, consecutiveFailures: failures } of suspicions) {
       const leftMs = Math.round(untilMs - nowMs)
       if (leftMs < SHARED_MS_MIN) continue
       const known = before?.get(instanceId)
-      if (known?.untilMs === untilMs) {
-        now.set(instanceId, known)
+      if (known === untilMs) {
+        now.set(instanceId, untilMs)
         continue
       }
       const hasRoom = known !== undefined || this.#sharedCount - (before?.size ?? 0) + now.size < SHARED_MAX
       const value = renderObservation({ serviceId, failures, ejection: ++this.#ejections })
-      if (hasRoom && member.set(ejectedKey(instanceId), value, leftMs)) now.set(instanceId, { untilMs })
+      if (hasRoom && member.set(ejectedKey(instanceId), value, leftMs)) now.set(instanceId, untilMs)
       else this.unshared++
     }
     for (const instanceId of before?.keys() ?? []) if (!now.has(instanceId)) member.delete(ejectedKey(instanceId))

@@ -1,7 +1,8 @@
 import type { Member, RowEntry } from '@waiter/gossip'
-import type { GossipMember, GossipMemberStatus } from '../../src/gossip/gossip-member.ts'
+import type { GossipNodeStatus } from '@waiter/gossip/node'
+import type { GossipMember } from '../../src/gossip/gossip-member.ts'
 
-const STATUS: GossipMemberStatus = {
+const STATUS = {
   localHealth: 0,
   incarnation: 1,
   suspicions: 0,
@@ -22,7 +23,7 @@ const STATUS: GossipMemberStatus = {
   streamFailures: 0,
   strangers: 0,
   loopDelayP99Ms: 1,
-}
+} as GossipNodeStatus
 
 /** A place in a group in which the test speaks for the others. */
 export class FakeMember implements GossipMember {
@@ -33,7 +34,7 @@ export class FakeMember implements GossipMember {
   seeds: readonly string[] = []
   others: Member[] = []
   entriesMax = Number.POSITIVE_INFINITY
-  status: () => GossipMemberStatus = () => STATUS
+  status: () => GossipNodeStatus = () => STATUS
 
   members(): readonly Member[] {
     return this.others
