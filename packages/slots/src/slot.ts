@@ -39,8 +39,7 @@ export interface Slot {
 /**
  * How a request ended, seen from the instance.
  *
- * - `success`, `client-error`, `client-eagerly-closed`, `server-eagerly-closed`, `generic-error`: not the instance's
- *   fault; its failure history is cleared.
+ * - `success`, `client-error`, `generic-error`: not the instance's fault; its failure history is cleared.
  * - `success-async`: answered 202; the history is cleared and the slot *stays in use* until a second release.
  * - `instance-error` (timeout, broken stream): ejects, see `EjectionConfig`.
  * - `instance-busy` (503, gRPC status 14): makes the instance the last choice for a moment.
@@ -51,8 +50,6 @@ export type ReleaseStatus =
   | 'success'
   | 'success-async'
   | 'client-error'
-  | 'client-eagerly-closed'
-  | 'server-eagerly-closed'
   | 'generic-error'
   | 'instance-error'
   | 'instance-busy'

@@ -7,8 +7,6 @@ import type * as proto from '../../../protocol/src/generated/waiter/v1/router.ts
 const STATUSES: ReadonlySet<string> = new Set<ReleaseStatus>([
   'success',
   'client-error',
-  'client-eagerly-closed',
-  'server-eagerly-closed',
   'generic-error',
   'instance-error',
   'instance-busy',
