@@ -10,7 +10,8 @@ import {
   tokenEtag,
 } from '@waiter/services'
 import t, { type Test } from 'tap'
-import { type HeaderReader, NO_HEAD } from '../src/versions/traffic-splitter.ts'
+import type { HeaderReader } from '../src/http/page-calls.ts'
+import { NO_HEAD } from '../src/versions/traffic-splitter.ts'
 import type { Choice } from '../src/versions/version-chooser.ts'
 import { createVersions } from './support/versions.ts'
 

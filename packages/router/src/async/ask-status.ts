@@ -1,18 +1,12 @@
-import type { BackendProtocol } from '@waiter/proxy'
 import type { StatusCheck } from '@waiter/slots'
 import { askPage } from '../http/ask-page.ts'
-import { judgeLocation } from './async-location.ts'
+import { judgeLocation, type LocationBase } from './async-location.ts'
 
 /** An instance that does not report its status within this time is assumed to be still working. */
 const STATUS_TIMEOUT_MS = 5_000
 
 /** A status check for an asynchronous request. */
-export interface StatusQuestion {
-  readonly protocol: BackendProtocol
-  readonly host: string
-  readonly port: number
-  /** Path and query. */
-  readonly target: string
+export interface StatusQuestion extends LocationBase {
   readonly headers: Readonly<Record<string, string>>
 }
 

@@ -1,5 +1,4 @@
 import { type Clock, type Logger, OwnerShares } from '@waiter/base'
-import type { AuthorizationMode } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX, AsyncMonitor, type AsyncVerdict, type Slot, type StatusCheck } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { StatusQuestion } from './ask-status.ts'
@@ -19,16 +18,12 @@ export interface AsyncRequestsOptions {
 }
 
 /** A request to which the instance responded with 202. */
-export interface AnsweredRequest {
+export interface AnsweredRequest
+  extends Required<Pick<AsyncTicket, 'isOpen' | 'isPreauthorized' | 'token' | 'authorizationMode'>> {
   readonly runtime: ServiceRuntime
   readonly slot: Slot
   readonly base: LocationBase
   readonly times: { readonly asyncRequestTimeoutMs: number; readonly asyncCheckIntervalMs: number }
-  readonly isOpen: boolean
-  readonly isPreauthorized: boolean
-  /** The name of the token if it is the service's only source; otherwise empty. */
-  readonly token: string
-  readonly authorizationMode: AuthorizationMode
   /** Returns the headers for status checks. */
   readonly headers: () => Readonly<Record<string, string>>
 }

@@ -17,7 +17,6 @@ export class Drain {
   readonly #onChange: (isDraining: boolean) => void
   #timer: NodeJS.Timeout | undefined
   #since: string | undefined
-  #isCrash = false
   #isStopped = false
 
   /** @param onChange called when draining begins or ends */
@@ -38,14 +37,9 @@ export class Drain {
     return this.#isStopped || this.#since !== undefined
   }
 
-  get willEnd(): boolean {
-    return this.#isCrash
-  }
-
   /** Starts draining, or replaces the current timeout. With `isCrash`, the process exits after `timeoutMs`. */
   begin({ timeoutMs, isCrash }: { readonly timeoutMs: number; readonly isCrash: boolean }): void {
     this.#since ??= new Date().toISOString()
-    this.#isCrash = isCrash
     clearTimeout(this.#timer)
     this.#onChange(true)
     // With `isCrash` the router exits and is replaced at once, so its node does not count as draining.
@@ -66,7 +60,6 @@ export class Drain {
   end(): void {
     if (this.#since === undefined) return
     this.#since = undefined
-    this.#isCrash = false
     clearTimeout(this.#timer)
     this.#onChange(false)
     this.#options.onDrain?.(false)

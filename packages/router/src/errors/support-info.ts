@@ -18,9 +18,7 @@ export const SUPPORT_FIELDS = [
 export type SupportField = (typeof SUPPORT_FIELDS)[number]
 
 /** A configured link in the footer of the error page. */
-export interface SupportInfo {
-  readonly label: string
-  readonly link: { readonly type: string; readonly value: string }
+export interface SupportInfo extends SupportLink {
   /** Maps each `{name}` placeholder in the link to a field of the error. */
   readonly variables?: Readonly<Record<string, SupportField>> | undefined
   /** If set, the link is shown only for errors of these classes. */

@@ -20,8 +20,7 @@ export class AccountGate {
 
   /** Returns an error unless the request comes from an account that may manage Waiter. */
   refuse({ ends = {} }: Pick<Exchange, 'ends'>): Promise<RequestError | undefined> {
-    const verdict = this.#verdicts.getOrInsertComputed(ends, () => this.#judge(ends))
-    return verdict
+    return this.#verdicts.getOrInsertComputed(ends, () => this.#judge(ends))
   }
 
   async #judge(ends: SocketEnds): Promise<RequestError | undefined> {

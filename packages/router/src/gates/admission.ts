@@ -25,7 +25,7 @@ import { maintenanceError, requestErrorOf } from '../services/request-errors.ts'
 import type { Requester, Selection } from '../versions/descriptor-cache.ts'
 import type { CorsGate } from './cors-gate.ts'
 import { FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
-import type { HttpsGate } from './https-gate.ts'
+import { type HttpsGate, renderRedirect } from './https-gate.ts'
 import type { InternalGate } from './internal-gate.ts'
 import type { Interstitials } from './interstitials.ts'
 import type { LinkGate } from './link-gate.ts'
@@ -191,15 +191,10 @@ export class AdmissionGates {
   }
 
   #redirect(exchange: Exchange): RequestError {
-    const { head } = exchange
-    const { status, location } = redirectToHttps({
-      method: head.method,
-      host: head.host,
-      path: head.path,
-      query: head.query,
-      port: this.#options.clientFacts.httpsPort(exchange),
-    })
-    return { status, message: 'This service is reached by https', headers: [['location', location]] }
+    const { method, host, path, query } = exchange.head
+    const port = this.#options.clientFacts.httpsPort(exchange)
+    const { status, location } = redirectToHttps({ method, host, path, query, port })
+    return renderRedirect(status, location)
   }
 
   #onAuthenticated(request: IncomingRequest, authentication: Authentication): Admission {

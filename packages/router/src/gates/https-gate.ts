@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os'
-import { createAddressTest, type RequestError } from '@waiter/auth'
+import { createAddressTest, type HeaderPair, type RequestError } from '@waiter/auth'
 import type { Exchange, RequestHead } from '@waiter/proxy'
 import { type Discovery, isFromBrowser, redirectToHttps } from '@waiter/services'
 import { isGrpcRequest } from '../errors/grpc.ts'
@@ -60,7 +60,7 @@ export class HttpsGate {
     const target = this.#findTarget(exchange)
     const hasCertificate = this.#options.hasCertificate(head.host)
     if (target !== undefined && hasCertificate && isFromBrowser(head))
-      return renderRedirect(TEMPORARY_REDIRECT, target.location, [])
+      return renderRedirect(TEMPORARY_REDIRECT, target.location)
     const root = { method: 'GET', host: head.host, path: '/', query: null }
     const { location } = redirectToHttps({ ...root, port: target ? target.port : this.#options.httpsPort() })
     const advice = hasCertificate
@@ -125,6 +125,6 @@ function listOwnNetworks(readInterfaces = networkInterfaces): readonly string[] 
   }
 }
 
-function renderRedirect(status: number, location: string, headers: NonNullable<RequestError['headers']>): RequestError {
+export function renderRedirect(status: number, location: string, headers: readonly HeaderPair[] = []): RequestError {
   return { status, message: 'This service is reached by https', headers: [['location', location], ...headers] }
 }

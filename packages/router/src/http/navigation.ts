@@ -1,9 +1,4 @@
-interface PageRequest {
-  readonly method: string
-  readonly contentLength: number
-  readonly isUpgrade: boolean
-  get(name: string): string | undefined
-}
+import type { RequestHead } from '@waiter/proxy'
 
 /** Crawlers and monitors that present themselves as browsers add their name or their address. */
 const CRAWLER_AGENT = /bot|crawl|spider|compatible;|https?:/i
@@ -11,7 +6,9 @@ const CRAWLER_AGENT = /bot|crawl|spider|compatible;|https?:/i
 const PURPOSE_HEADERS = ['sec-purpose', 'purpose', 'x-purpose', 'x-moz']
 
 /** Returns true if a browser sends the request to show its response to a person. */
-export function isPersonsNavigation(request: PageRequest): boolean {
+export function isPersonsNavigation(
+  request: Pick<RequestHead, 'method' | 'contentLength' | 'isUpgrade' | 'get'>,
+): boolean {
   if (request.method !== 'GET' || request.contentLength !== 0 || request.isUpgrade) return false
   const agent = request.get('user-agent') ?? ''
   if (!agent.startsWith('Mozilla/') || CRAWLER_AGENT.test(agent)) return false

@@ -74,22 +74,17 @@ export class Siblings {
   }
 }
 
-function askInPieces(client: RouterServiceClient): Promise<readonly Measures[]> {
-  return new Promise((resolve, reject) => {
-    const pieces: Measures[] = []
-    const call = client.measureInPieces({}, { deadline: Date.now() + MEASURE_TIMEOUT_MS })
-    const silence = setTimeout(() => call.cancel(), SILENCE_MS_MAX)
-    call.on('data', ({ families }: MeasureInPiecesResponse) => {
+async function askInPieces(client: RouterServiceClient): Promise<readonly Measures[]> {
+  const pieces: Measures[] = []
+  const call = client.measureInPieces({}, { deadline: Date.now() + MEASURE_TIMEOUT_MS })
+  const silence = setTimeout(() => call.cancel(), SILENCE_MS_MAX)
+  try {
+    for await (const { families } of call as AsyncIterable<MeasureInPiecesResponse>) {
       silence.refresh()
       pieces.push(families)
-    })
-    call.on('error', error => {
-      clearTimeout(silence)
-      reject(error)
-    })
-    call.on('end', () => {
-      clearTimeout(silence)
-      resolve(pieces)
-    })
-  })
+    }
+    return pieces
+  } finally {
+    clearTimeout(silence)
+  }
 }

@@ -1,6 +1,6 @@
 /** Describes a request with the attributes of OpenTelemetry's conventions for HTTP spans. */
 import { withBrackets } from '@waiter/base'
-import type { BackendProtocol, RequestHead } from '@waiter/proxy'
+import type { ForwardTarget, RequestHead } from '@waiter/proxy'
 import { HIDDEN_QUERY } from '../access-log/hide-query.ts'
 import type { SpanEnd } from './tracer.ts'
 
@@ -13,11 +13,7 @@ export interface SpanRequest {
   readonly redacted: readonly string[]
 }
 
-export interface SpanBackend {
-  readonly protocol: BackendProtocol
-  readonly host: string
-  readonly port: number
-}
+export type SpanBackend = Required<Pick<ForwardTarget, 'protocol' | 'host' | 'port'>>
 
 /** Describes the request as the client made it, which may have been to a load balancer that ends TLS. */
 export function serverAttributes(request: SpanRequest): SpanEnd['attributes'] {

@@ -45,9 +45,9 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   /** If set, the first listing reports every token to the listeners that has `hosts`, or a dot in its name. */
   reportsDomains = false
   readonly #usages = new Map<string, OwnerUsage>()
-  readonly #listeners: Set<TokenListener>
-  readonly #hostNames: HostNames
-  readonly #deletedNames: HostNames
+  readonly #listeners = new Set<TokenListener>()
+  readonly #hostNames = new HostNames()
+  readonly #deletedNames = new HostNames()
   /** The tokens of Kubernetes objects by their short DNS names: `shop.team` for `shop`. */
   readonly #objectNames = new HostNames()
   readonly #claims = new HostClaims()
@@ -55,8 +55,6 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   readonly #config: Pick<ServicesConfig, 'routerService'>
 
   constructor(store: KeyValueStore, log: Logger, config: Pick<ServicesConfig, 'routerService'> = {}) {
-    const listeners = new Set<TokenListener>()
-    const [hostNames, deletedNames] = [new HostNames(), new HostNames()]
     const pool = new RecordPool<TokenRecord>({ parsedCharsMax: PARSED_CHARS_MAX })
     super({
       store,
@@ -70,13 +68,13 @@ export class TokenReplica extends StoreMirror<KnownToken> {
         this.updatedAtMs = Date.now()
         if (before !== undefined) this.#count(before, -1)
         if (after !== undefined) this.#count(after, 1)
-        hostNames.note(name, after?.isDeleted === false)
-        deletedNames.note(name, after?.isDeleted === true)
+        this.#hostNames.note(name, after?.isDeleted === false)
+        this.#deletedNames.note(name, after?.isDeleted === true)
         if (config.routerService?.tokenNamespace !== undefined)
           this.#objectNames.note(name, objectOfToken(name, after?.record) !== undefined, name.split('.', 1)[0])
         this.#claims.update(name, after?.record)
         this.callers.update(name, after?.record)
-        for (const listener of listeners) listener(name, before, after)
+        for (const listener of this.#listeners) listener(name, before, after)
         pool.release(before?.stored)
       },
       onProgress: version => {
@@ -85,9 +83,6 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       log,
     })
     this.#config = config
-    this.#listeners = listeners
-    this.#hostNames = hostNames
-    this.#deletedNames = deletedNames
   }
 
   /**

@@ -21,13 +21,14 @@ import {
   type WaiterHeaders,
   withoutPort,
 } from '@waiter/services'
+import type { HeaderReader } from '../http/page-calls.ts'
 import type { KnownToken } from '../tokens/known-token.ts'
 import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import { CachedSelections, type CacheEntry } from './cached-selections.ts'
 import type { Resolution } from './resolution.ts'
 import { NO_HEAD } from './traffic-splitter.ts'
-import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
+import type { Choice, VersionChooser } from './version-chooser.ts'
 
 /** The cache is cleared beyond this many results. Each is then computed again for its next request. */
 const RESULTS_MAX = 20_000

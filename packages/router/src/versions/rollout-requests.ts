@@ -20,12 +20,9 @@ export class RolloutRequests {
   /** For each service, the token writes for which it has taken over. Leaders of earlier releases do not record this. */
   readonly #takeovers = new BoundedMap<ServiceId, readonly string[]>(ENTRIES_MAX)
 
-  constructor(options: {
-    readonly leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
-    readonly nowMs: () => Millis
-  }) {
-    this.#leader = options.leader
-    this.#nowMs = options.nowMs
+  constructor(leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined, nowMs: () => Millis) {
+    this.#leader = leader
+    this.#nowMs = nowMs
   }
 
   /** Requests a rollout of a new version (a succession) from the leader, unless it was already requested. */

@@ -12,8 +12,6 @@ import type { Selected } from './resolution.ts'
 /** The lifetime of the sticky cookie, which keeps a user on the same version for a month. */
 const COOKIE_SECS = 30 * 86_400
 
-export type { HeaderReader }
-
 /** Stands for the headers where there is no request of a client, as in a scheduled call. */
 export const NO_HEAD: HeaderReader = { get: () => undefined }
 

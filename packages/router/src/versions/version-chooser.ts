@@ -18,6 +18,7 @@ import {
   tokenEtag,
   wouldPublish,
 } from '@waiter/services'
+import type { HeaderReader } from '../http/page-calls.ts'
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
@@ -27,9 +28,7 @@ import type { Resolution, Selected } from './resolution.ts'
 import { listServingVersions, Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { RolloutRequests } from './rollout-requests.ts'
 import { usesStandIn } from './stand-in.ts'
-import { type HeaderReader, NO_HEAD, TrafficSplitter } from './traffic-splitter.ts'
-
-export type { HeaderReader }
+import { NO_HEAD, TrafficSplitter } from './traffic-splitter.ts'
 
 /** The limit on the services that are remembered as started. */
 const STARTED_MAX = 10_000
@@ -93,7 +92,7 @@ export class VersionChooser implements VersionFacts {
   constructor(options: VersionChooserOptions) {
     this.#options = options
     this.findRollout = options.findRollout
-    this.#requests = new RolloutRequests({ leader: options.leader, nowMs: () => options.clocks.nowMs() })
+    this.#requests = new RolloutRequests(options.leader, () => options.clocks.nowMs())
   }
 
   /**
