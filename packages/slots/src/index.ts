@@ -20,14 +20,10 @@
  * Rules are numbered in SPEC.md.
  */
 
-export type { EjectionKind } from './balancing/instance-entry.ts'
 export {
   type BorrowedUse,
   type FindService,
-  KEEPS_MAX,
   LENDERS_MAX,
-  NEED_REQUESTS_MAX,
-  type NeedingRequest,
   queueKeyOf,
   type SharedService,
   type SlotGrant,
@@ -36,41 +32,31 @@ export {
 } from './borrowing/borrow-types.ts'
 export { BorrowedSlot } from './borrowing/borrowed-slot.ts'
 export { chooseLenders } from './borrowing/choose-lenders.ts'
-export { type BorrowerNews, SlotBorrower, type SlotBorrowerOptions } from './borrowing/slot-borrower.ts'
-export { SlotLender, type SlotLenderOptions } from './borrowing/slot-lender.ts'
+export { type BorrowerNews, SlotBorrower } from './borrowing/slot-borrower.ts'
+export { SlotLender } from './borrowing/slot-lender.ts'
 export { chooseHomes, EVERYBODY_MAX, type HashedRouter, HOMES } from './ledger/choose-homes.ts'
-export { type DealRouter, dealOut } from './ledger/deal-out.ts'
 export { dealPermits } from './ledger/deal-permits.ts'
-export { type DistributeInput, type DistributeRouter, distribute } from './ledger/distribute.ts'
 export { ExpectedRouters } from './ledger/expected-routers.ts'
 export { LARGE_CROWD, SMALL_LACK_TURNS } from './ledger/is-move-due.ts'
-export type { LedgerInstance, LedgerRouterState, ReportedSlots, RouterAssignment } from './ledger/ledger-types.ts'
+export type { LedgerInstance } from './ledger/ledger-types.ts'
 export type { Shares } from './ledger/shares.ts'
 export { SlotLedger } from './ledger/slot-ledger.ts'
-export { QueuedRequest, type QueueFailure, type QueueLink, type ServiceFailure } from './queue/queued-request.ts'
+export { QueuedRequest, type QueueFailure, type ServiceFailure } from './queue/queued-request.ts'
 export type { GateLimit, RequestWindow, RouteLimit } from './queue/route-gate.ts'
 export { ClientShare, RouteShare, Sender } from './queue/shares.ts'
 export { flowOf, hashText, preferenceOf } from './rendezvous.ts'
 export type { EjectionReport } from './reservation/advice.ts'
 export {
-  ASYNC_CHECK_INTERVAL_MS_MIN,
   ASYNC_SLOT_MS_MAX,
   type AsyncCall,
   AsyncMonitor,
-  type AsyncTimes,
   type AsyncVerdict,
   endsAsyncRequest,
   type LocationKind,
   type StatusCheck,
 } from './reservation/async-monitor.ts'
 export type { BorrowedInstance } from './reservation/borrowed-instance.ts'
-export {
-  type InstanceSlotState,
-  type ReservationCounts,
-  ReservationMachine,
-  type ReservationMachineOptions,
-  type Suspicion,
-} from './reservation/reservation-machine.ts'
+export { ReservationMachine, type Suspicion } from './reservation/reservation-machine.ts'
 export { SessionKeeper } from './sessions/session-keeper.ts'
 export { SESSION_QUESTIONS_MAX, SessionReplica } from './sessions/session-replica.ts'
 export { type HeldSessions, SessionTable } from './sessions/session-table.ts'

@@ -1,15 +1,9 @@
 import { createPrng, type Prng } from '@waiter/base'
 import { LOAD_BALANCING, type LoadBalancing } from '@waiter/services'
-import {
-  DEFAULT_EJECTION,
-  type EjectionReport,
-  type InstanceSlotState,
-  type ReleaseStatus,
-  ReservationMachine,
-  type Slot,
-} from '@waiter/slots'
+import { DEFAULT_EJECTION, type EjectionReport, type ReleaseStatus, ReservationMachine, type Slot } from '@waiter/slots'
 import * as fc from 'fast-check'
 import t from 'tap'
+import type { InstanceSlotState } from '../src/reservation/reservation-machine.ts'
 
 const INSTANCES = 7
 const STATUSES: readonly ReleaseStatus[] = ['success', 'instance-error', 'instance-error', 'connect-failed', 'unused']

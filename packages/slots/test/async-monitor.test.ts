@@ -1,7 +1,6 @@
 import * as fc from 'fast-check'
 import t from 'tap'
 import {
-  ASYNC_CHECK_INTERVAL_MS_MIN,
   ASYNC_SLOT_MS_MAX,
   AsyncMonitor,
   type AsyncVerdict,
@@ -9,6 +8,7 @@ import {
   type LocationKind,
   type StatusCheck,
 } from '../src/index.ts'
+import { ASYNC_CHECK_INTERVAL_MS_MIN } from '../src/reservation/async-monitor.ts'
 
 const START_MS = 1_000
 const TIMES = { requestTimeoutMs: 60_000, checkIntervalMs: 3_000 }

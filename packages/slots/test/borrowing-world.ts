@@ -8,9 +8,7 @@ import {
   QueuedRequest,
   type QueueFailure,
   type ReleaseStatus,
-  type ReportedSlots,
   ReservationMachine,
-  type RouterAssignment,
   type SharedService,
   type Slot,
   SlotBorrower,
@@ -18,6 +16,7 @@ import {
   SlotLedger,
   SlotLender,
 } from '@waiter/slots'
+import type { ReportedSlots, RouterAssignment } from '../src/ledger/ledger-types.ts'
 
 export const SERVICE = 'the-service'
 const NEVER = -1

@@ -3,9 +3,7 @@ import {
   BorrowedSlot,
   chooseLenders,
   DEFAULT_EJECTION,
-  KEEPS_MAX,
   LENDERS_MAX,
-  NEED_REQUESTS_MAX,
   QueuedRequest,
   ReservationMachine,
   type SharedService,
@@ -15,6 +13,7 @@ import {
   SlotLender,
 } from '@waiter/slots'
 import t from 'tap'
+import { KEEPS_MAX, NEED_REQUESTS_MAX } from '../src/borrowing/borrow-types.ts'
 
 const SERVICE = 's'
 

@@ -1,6 +1,8 @@
-import { dealOut, distribute, type Shares } from '@waiter/slots'
+import type { Shares } from '@waiter/slots'
 import * as fc from 'fast-check'
 import t from 'tap'
+import { dealOut } from '../src/ledger/deal-out.ts'
+import { distribute } from '../src/ledger/distribute.ts'
 
 interface Router {
   readonly routerId: string
@@ -103,13 +105,7 @@ t.test('D2 D3 the next full distribution restores the guarantees, and moves slot
             { instanceId: 'old', slots: old },
             { instanceId: 'new', slots },
           ],
-          routers: routers.map(one => ({
-            routerId: one.routerId,
-            demand: one.lastingDemand,
-            isStarved: one.isStarved,
-            inUse: EMPTY,
-            current: dealt.get(one) ?? one.target,
-          })),
+          routers: routers.map(one => ({ ...one, inUse: EMPTY, target: dealt.get(one) ?? one.target })),
           turn: 0,
         })
         const total = (id: string): number => [...(shares.get(id) ?? [])].reduce((sum, [, count]) => sum + count, 0)

@@ -1,7 +1,8 @@
 import { createPrng } from '@waiter/base'
-import { type DistributeRouter, distribute, type Shares } from '@waiter/slots'
+import type { Shares } from '@waiter/slots'
 import * as fc from 'fast-check'
 import t from 'tap'
+import { type DistributeRouter, distribute } from '../src/ledger/distribute.ts'
 
 const EMPTY: Shares = new Map()
 
@@ -13,12 +14,12 @@ function routers(
   demands: Readonly<Record<string, number>>,
   current: Readonly<Record<string, Shares>> = {},
 ): DistributeRouter[] {
-  return Object.entries(demands).map(([routerId, demand]) => ({
-    routerId,
-    demand,
-    inUse: EMPTY,
-    current: current[routerId] ?? EMPTY,
-  }))
+  return Object.entries(demands).map(([routerId, demand]) => router(routerId, demand, current[routerId]))
+}
+
+function router(routerId: string, lastingDemand: number, target = EMPTY, inUse = EMPTY): DistributeRouter {
+  const targetTotal = [...target.values()].reduce((sum, slots) => sum + slots, 0)
+  return { routerId, lastingDemand, target, targetTotal, inUse, isStarved: false }
 }
 
 function totals(distribution: ReadonlyMap<string, Shares>): Record<string, number> {
@@ -133,10 +134,7 @@ t.test('D6 slots in use are given up last', async t => {
   ])
   const after = distribute({
     instances: instances(2, 2),
-    routers: [
-      { routerId: 'a', demand: 3, current, inUse: busy },
-      { routerId: 'b', demand: 1, current: EMPTY, inUse: EMPTY },
-    ],
+    routers: [router('a', 3, current, busy), router('b', 1)],
     turn: 0,
   })
   t.strictSame(
@@ -156,10 +154,7 @@ t.test('D6 among unused slots, those of the least used instance go first', async
   ])
   const after = distribute({
     instances: instances(2, 3),
-    routers: [
-      { routerId: 'a', demand: 1, current, inUse: new Map([['i0', 1]]) },
-      { routerId: 'b', demand: 1, current: EMPTY, inUse: EMPTY },
-    ],
+    routers: [router('a', 1, current, new Map([['i0', 1]])), router('b', 1)],
     turn: 0,
   })
   t.strictSame(after.get('b'), new Map([['i1', 2]]))
@@ -168,10 +163,7 @@ t.test('D6 among unused slots, those of the least used instance go first', async
 t.test('D6 when an instance loses slots, unused ones go first', async t => {
   const after = distribute({
     instances: instances(2),
-    routers: [
-      { routerId: 'a', demand: 2, current: new Map([['i0', 2]]), inUse: EMPTY },
-      { routerId: 'b', demand: 2, current: new Map([['i0', 2]]), inUse: new Map([['i0', 2]]) },
-    ],
+    routers: [router('a', 2, new Map([['i0', 2]])), router('b', 2, new Map([['i0', 2]]), new Map([['i0', 2]]))],
     turn: 0,
   })
   t.strictSame(totals(after), { a: 1, b: 1 }, 'and then both get what is fair')

@@ -116,9 +116,8 @@ export class DumbReservations {
     return this.queue.length < before
   }
 
-  update(assignment: readonly AssignedInstance[], nowMs: number): string[] {
+  update(assignment: readonly AssignedInstance[], nowMs: number): void {
     this.nowMs = nowMs
-    const idle: string[] = []
     for (const { instanceId, slots, startedAtMs, expired } of assignment) {
       const known = this.instances.find(i => i.id === instanceId)
       const fields = { slots, startedAtMs, expired: expired === true, retired: false }
@@ -140,14 +139,12 @@ export class DumbReservations {
     }
     for (const i of this.instances) {
       if (assignment.some(({ instanceId }) => instanceId === i.id)) continue
-      if (!i.retired && i.inUse === 0) idle.push(i.id)
       i.retired = true
     }
     this.readmit(nowMs)
     if (this.assigned().length > 0) this.failed = false
     this.forget()
     this.serve()
-    return idle
   }
 
   forget(): void {
@@ -163,7 +160,7 @@ export class DumbReservations {
     this.forget()
   }
 
-  release(id: string, status: ReleaseStatus, nowMs: number): boolean {
+  release(id: string, status: ReleaseStatus, nowMs: number): void {
     this.nowMs = nowMs
     const i = this.instances.find(instance => instance.id === id)!
     if (status !== 'unused' && i.busyUntil <= nowMs) i.busyUntil = 0
@@ -183,14 +180,10 @@ export class DumbReservations {
     } else if (status !== 'unused' && (i.failures > 0 || i.suspectedUntil > 0)) {
       Object.assign(i, { failures: 0, suspicions: 0, refusals: 0, suspectedUntil: 0, busyCount: 0, busyUntil: 0 })
     }
-    if (status === 'success-async') {
-      return false
-    }
+    if (status === 'success-async') return
     i.inUse--
-    const isLast = i.retired && i.inUse === 0
     this.forget()
     this.serve()
-    return isLast
   }
 
   expire(nowMs: number): void {

@@ -1,7 +1,7 @@
 import { createPrng } from '@waiter/base'
-import { distribute, LARGE_CROWD, SlotLedger, SMALL_LACK_TURNS } from '@waiter/slots'
+import { LARGE_CROWD, SlotLedger, SMALL_LACK_TURNS } from '@waiter/slots'
 import t from 'tap'
-import { followDemand } from '../src/ledger/distribute.ts'
+import { distribute, followDemand } from '../src/ledger/distribute.ts'
 
 const sum = values => [...values].reduce((a, b) => a + b, 0)
 const instancesOf = (length, slots = 1) => Array.from({ length }, (_, at) => ({ instanceId: `i${at}`, slots }))
@@ -93,19 +93,15 @@ t.test('D5 following demand gives the same shares as a full distribution', async
     const demanding = shares =>
       ids.map(routerId => ({
         routerId,
-        demand: random.below(6),
-        current: shares.get(routerId) ?? new Map(),
+        lastingDemand: random.below(6),
+        target: shares.get(routerId) ?? new Map(),
+        targetTotal: sum(shares.get(routerId)?.values() ?? []),
+        isStarved: false,
         inUse: new Map(),
       }))
     const routers = demanding(distribute({ instances, routers: demanding(new Map()), turn: 0 }))
-    const holders = routers.map(one => ({
-      ...one,
-      lastingDemand: one.demand,
-      target: one.current,
-      targetTotal: sum(one.current.values()),
-    }))
     const render = all => JSON.stringify([...all].map(shares => [...shares].sort()))
-    if (render(followDemand(holders, 1)) !== render(distribute({ instances, routers, turn: 1 }).values()))
+    if (render(followDemand(routers, 1)) !== render(distribute({ instances, routers, turn: 1 }).values()))
       wrong.push(seed)
   }
   t.strictSame(wrong, [])

@@ -89,7 +89,9 @@ class Twins {
     const at = this.prng.below(this.running.length)
     const slot = this.running[at]!
     if (status !== 'success-async') this.running.splice(at, 1)
-    return [this.machine.release(slot, status, this.nowMs), this.dumb.release(slot.instanceId, status, this.nowMs)]
+    this.machine.release(slot, status, this.nowMs)
+    this.dumb.release(slot.instanceId, status, this.nowMs)
+    return [this.machine.slotsInUse, this.dumb.instances.reduce((sum, i) => sum + i.inUse, 0)]
   }
 
   step(): [unknown, unknown] {
@@ -97,7 +99,9 @@ class Twins {
     switch (prng.below(12)) {
       case 0: {
         const assignment = randomAssignment(prng)
-        return [machine.update(assignment, nowMs), dumb.update(assignment, nowMs)]
+        machine.update(assignment, nowMs)
+        dumb.update(assignment, nowMs)
+        return [0, 0]
       }
       case 1:
       case 2: {

@@ -6,10 +6,10 @@ import {
   QueuedRequest,
   type QueueFailure,
   ReservationMachine,
-  type ReservationMachineOptions,
   type Slot,
 } from '@waiter/slots'
 import t from 'tap'
+import type { ReservationMachineOptions } from '../src/reservation/reservation-machine.ts'
 
 function machineOf(options: Partial<ReservationMachineOptions> = {}): ReservationMachine {
   return new ReservationMachine({
@@ -65,18 +65,20 @@ t.test('A1 lowering slots below what is in use stops grants until there is room'
   t.equal(machine.reserve(0)?.instanceId, 'a')
 })
 
-t.test('A2 a retired instance gets no more requests, and reports when its last one ends', async t => {
+t.test('A2 a retired instance gets no more requests, and is forgotten when its last one ends', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 2, b: 2 }), 0)
   const first = machine.reserve(0)!
   const second = machine.reserve(0)!
-  t.strictSame(machine.update([], 0), ['b'], 'b is idle, a is not')
-  t.strictSame(machine.update([], 0), [], 'and is named once')
+  machine.update([], 0)
+  const known = () => machine.instanceStates().map(({ instanceId }) => instanceId)
+  t.strictSame(known(), ['a'], 'b is idle, a is not')
   t.equal(machine.reserve(0), undefined)
   t.strictSame(machine.inUseByInstance(), new Map([['a', 2]]))
-  t.equal(machine.release(first, 'success', 0), false)
-  t.equal(machine.release(second, 'success', 0), true)
-  t.strictSame(machine.instanceStates(), [])
+  machine.release(first, 'success', 0)
+  t.strictSame(known(), ['a'])
+  machine.release(second, 'success', 0)
+  t.strictSame(known(), [])
 })
 
 t.test('A2 an instance that comes back is granted again, and still ejected', async t => {

@@ -1,7 +1,9 @@
 import { createPrng, type Prng } from '@waiter/base'
-import { ExpectedRouters, type LedgerInstance, type RouterAssignment, type Shares, SlotLedger } from '@waiter/slots'
+import { ExpectedRouters, type LedgerInstance, type Shares, SlotLedger } from '@waiter/slots'
 import * as fc from 'fast-check'
 import t from 'tap'
+import type { RouterAssignment } from '../src/ledger/ledger-types.ts'
+import { routerStates } from './router-states.ts'
 
 /** A router of the model: works from the last assignment it got, and uses slots at random. */
 class ModelRouter {
@@ -386,9 +388,9 @@ t.test('D5 a skipped rebalance would have moved no slots', async t => {
         cluster.settle(true)
       }
       const id = [...cluster.routers.keys()].find(routerId => !cluster.leaving.has(routerId))
-      const isStarving = cluster.ledger
-        .routerStates()
-        .some(({ demand, held }) => demand > 0 && !Object.keys(held).length)
+      const isStarving = routerStates(cluster.ledger).some(
+        ({ demand, held }) => demand > 0 && !Object.keys(held).length,
+      )
       if (id === undefined || isStarving) return
       quiet++
       // Who was about to leave and stays has everything looked at anew.

@@ -1,5 +1,7 @@
-import { ExpectedRouters, type LedgerInstance, type RouterAssignment, SlotLedger } from '@waiter/slots'
+import { ExpectedRouters, type LedgerInstance, SlotLedger } from '@waiter/slots'
 import t from 'tap'
+import type { RouterAssignment } from '../src/ledger/ledger-types.ts'
+import { routerStates } from './router-states.ts'
 
 const NONE: ReadonlyMap<string, number> = new Map()
 
@@ -112,7 +114,7 @@ t.test(
       ledger.setInstances([{ ...instances({ a: slots })[0]!, level }])
       for (let round = 0; round < 3; round++)
         for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
-      return ledger.routerStates().map(({ held }) => held['a'] ?? 0)
+      return routerStates(ledger).map(({ held }) => held['a'] ?? 0)
     }
     ledger.routerJoined('r1', { slotsByInstance: new Map([['a', 6]]), inUseByInstance: NONE })
     expected.settle('r1')
@@ -133,7 +135,7 @@ t.test('L17 a silent router keeps its slots and lends them, and the others get a
     for (let round = 0; round < 3; round++)
       for (const { routerId, version } of ledger.rebalance(0))
         if (routerId === 'r1') ledger.ack(routerId, version, NONE)
-    return ledger.routerStates().map(({ held }) => held)
+    return routerStates(ledger).map(({ held }) => held)
   }
   for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
   ledger.setDemand('r2', 50)
@@ -191,7 +193,7 @@ t.test('L1 a router that was declared dead does not get back slots that others n
   ledger.setDemand('r1', 2)
   ledger.setDemand('r2', 2)
   for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
-  const [lost, heir] = ledger.routerStates()[0]?.held['a'] === 1 ? ['r1', 'r2'] : ['r2', 'r1']
+  const [lost, heir] = routerStates(ledger)[0]?.held['a'] === 1 ? ['r1', 'r2'] : ['r2', 'r1']
   ledger.routerDead(lost ?? '')
   const [all] = ledger.rebalance(0)
   t.strictSame(brief(all === undefined ? [] : [all]), [`${heir} v3: a=1 b=1`])
@@ -266,11 +268,11 @@ t.test('D5 when a busy router goes quiet, its slots go to the one that waits, wi
   ledger.setDemand('r1', 20)
   ledger.setDemand('r2', 20)
   settle()
-  t.equal(ledger.routerStates()[1]?.held.a, 4)
+  t.equal(routerStates(ledger)[1]?.held.a, 4)
   ledger.setDemand('r1', 1)
   t.strictSame(ledger.rebalance(turn - 1), [], 'not before the next turn: routers borrow meanwhile')
   settle()
-  t.equal(ledger.routerStates()[1]?.held.a, 6, 'all but the last, which it may borrow as well')
+  t.equal(routerStates(ledger)[1]?.held.a, 6, 'all but the last, which it may borrow as well')
   ledger.setDemand('r1', 0)
   ledger.setDemand('r2', 2)
   settle()
@@ -352,7 +354,7 @@ t.test('L10 lists a router as a lender before it gets its slots', async t => {
   let turn = 1
   while (ledger.rebalance(turn).length === 0 && turn < 20) turn += 1
   t.equal(ledger.heldSlots('a'), 1, 'r1 has not let go yet')
-  t.equal(ledger.routerStates()[1]?.held.a, undefined)
+  t.equal(routerStates(ledger)[1]?.held.a, undefined)
   t.strictSame(ledger.holderIds, ['r2'], 'nobody need ask r1 any more')
 })
 
@@ -364,7 +366,7 @@ t.test('L8 ignores messages about unknown routers and unknown versions', async t
   t.equal(ledger.ack('stranger', 1, NONE), false)
   t.equal(ledger.ack('r1', 77, NONE), false)
   t.equal(ledger.ack('r1', 1, NONE), false, 'nobody waits for anything')
-  t.strictSame(ledger.routerStates(), [
+  t.strictSame(routerStates(ledger), [
     { routerId: 'r1', isLeaving: false, demand: 0, ackedVersion: 1, sentVersion: 1, held: { a: 2 } },
   ])
 })
@@ -451,7 +453,7 @@ t.test('L14 a draining router gets no slots, unless all routers are draining', a
   const settle = (): Record<string, number> => {
     for (let turn = 0; turn < 10; turn++)
       for (const { routerId, version } of ledger.rebalance(turn)) ledger.ack(routerId, version, NONE)
-    const held = ledger.routerStates().map(state => [state.routerId, Object.keys(state.held).length] as const)
+    const held = routerStates(ledger).map(state => [state.routerId, Object.keys(state.held).length] as const)
     return Object.fromEntries(held)
   }
   t.strictSame(settle(), { r1: 1, r2: 1 })

@@ -279,9 +279,7 @@ export class SlotBorrower {
   }
 
   #open(id: RouterId): Lender {
-    const known = this.#lenders.get(id)
-    if (known !== undefined) return known
-    const lender = {
+    return this.#lenders.getOrInsertComputed(id, () => ({
       id,
       isConnected: false,
       isDead: false,
@@ -289,9 +287,7 @@ export class SlotBorrower {
       held: new Map(),
       sent: new Map(),
       returns: [],
-    }
-    this.#lenders.set(id, lender)
-    return lender
+    }))
   }
 
   #collectNeeds(
@@ -436,6 +432,5 @@ function describe({ link }: QueuedRequest, standing: Standing | undefined, nowMs
 }
 
 function newsFor(news: Map<RouterId, BorrowerNews>, lenderId: RouterId): BorrowerNews {
-  const found = news.getOrInsertComputed(lenderId, () => ({ needs: [], returns: [] }))
-  return found
+  return news.getOrInsertComputed(lenderId, () => ({ needs: [], returns: [] }))
 }

@@ -132,18 +132,14 @@ export class SlotLender {
   }
 
   #open(id: RouterId): Borrower {
-    const known = this.#borrowers.get(id)
-    if (known !== undefined) return known
-    const borrower: Borrower = {
+    return this.#borrowers.getOrInsertComputed(id, () => ({
       id,
       isConnected: false,
       grants: new Map(),
       needs: new Map(),
       requests: new Map(),
       pinnedKeys: new Set(),
-    }
-    this.#borrowers.set(id, borrower)
-    return borrower
+    }))
   }
 
   #register(borrower: Borrower, key: string): void {
@@ -222,7 +218,7 @@ function forgetNeed(borrower: Borrower, key: string): void {
 }
 
 function cancelRequests({ requests }: Borrower, key: string): void {
-  for (const request of requests.get(key) ?? []) request.service.machine.cancelForeign(request)
+  for (const request of requests.get(key) ?? []) request.service.machine.cancel(request)
   requests.delete(key)
 }
 

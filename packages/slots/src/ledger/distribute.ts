@@ -4,16 +4,9 @@ import { computeQuotas } from './compute-quotas.ts'
 import type { DealRouter } from './deal-out.ts'
 import { copyOf, NOTHING, type Shares } from './shares.ts'
 
-export interface DistributeRouter {
-  readonly routerId: RouterId
-  /** The router's requests that are in flight or waiting. */
-  readonly demand: number
-  /** The router's current shares. */
-  readonly current: Shares
+export interface DistributeRouter extends DealRouter {
   /** Requests in flight by instance, as far as known; slots in use are the last to be taken away. */
   readonly inUse: Shares
-  /** True if the router has waiting requests, has no slot, and cannot borrow one. */
-  readonly isStarved?: boolean
 }
 
 export interface DistributeInput {
@@ -31,13 +24,11 @@ export interface DistributeInput {
  * Distributes every slot of every instance to exactly one router (rules D1 to D7).
  *
  * Slots move only to a router that has none left for its next request, and only up to its quota. Fluctuating demand at
- * other routers moves nothing. A router whose shares are unchanged gets the same `current` object back.
+ * other routers moves nothing. A router whose shares are unchanged gets the same `target` object back.
  */
 export function distribute(input: DistributeInput): Map<RouterId, Shares> {
   const routers = input.routers.toSorted((a, b) => (a.routerId < b.routerId ? -1 : 1))
-  const parties = routers.map(({ routerId, demand, inUse, current, isStarved = false }) =>
-    partyOf({ routerId, lastingDemand: demand, inUse, isStarved, target: current, targetTotal: 0 }),
-  )
+  const parties = routers.map(partyOf)
   shareAll(parties, input)
   return new Map(parties.map(party => [party.routerId, sharesOf(party)]))
 }
@@ -49,7 +40,7 @@ export function distribute(input: DistributeInput): Map<RouterId, Shares> {
  * @param routers sorted by id
  * @returns their new shares, in the same order
  */
-export function followDemand(routers: readonly Holder[], turn: number): readonly Shares[] {
+export function followDemand(routers: readonly DistributeRouter[], turn: number): readonly Shares[] {
   const parties = routers.map(partyOf)
   const slots = parties.reduce((sum, { total }) => sum + total, 0)
   moveSlots(parties, slots, new Map(), turn)
@@ -72,10 +63,6 @@ function shareAll(routers: readonly Party[], input: DistributeInput): void {
   moveSlots(routers, slots, free, input.turn)
 }
 
-interface Holder extends DealRouter {
-  readonly inUse: Shares
-}
-
 interface Party {
   readonly routerId: RouterId
   readonly demand: number
@@ -87,7 +74,7 @@ interface Party {
   total: number
 }
 
-function partyOf({ routerId, lastingDemand, inUse, isStarved, target, targetTotal }: Holder): Party {
+function partyOf({ routerId, lastingDemand, inUse, isStarved, target, targetTotal }: DistributeRouter): Party {
   return { routerId, demand: lastingDemand, inUse, isStarved, shares: target, ownShares: undefined, total: targetTotal }
 }
 

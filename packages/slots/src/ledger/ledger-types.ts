@@ -22,14 +22,3 @@ export interface ReportedSlots {
   readonly slotsByInstance: ReadonlyMap<InstanceId, number>
   readonly inUseByInstance: ReadonlyMap<InstanceId, number>
 }
-
-/** One router as `/state` shows it. */
-export interface LedgerRouterState {
-  readonly routerId: RouterId
-  readonly isLeaving: boolean
-  readonly demand: number
-  readonly ackedVersion: number
-  readonly sentVersion: number
-  /** The slots that the router may still consider its own or is using, by instance. */
-  readonly held: Readonly<Record<InstanceId, number>>
-}

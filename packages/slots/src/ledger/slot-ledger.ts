@@ -17,7 +17,7 @@ import { distribute, followDemand } from './distribute.ts'
 import type { ExpectedRouters } from './expected-routers.ts'
 import { HeldSlots } from './held-slots.ts'
 import { isMoveDue, LARGE_CROWD } from './is-move-due.ts'
-import type { LedgerInstance, LedgerRouterState, ReportedSlots, RouterAssignment } from './ledger-types.ts'
+import type { LedgerInstance, ReportedSlots, RouterAssignment } from './ledger-types.ts'
 import { RouterLease } from './router-lease.ts'
 import { areSameInstances, isSameInstance } from './same-instances.ts'
 import { covers, NOTHING, only, type Shares } from './shares.ts'
@@ -384,16 +384,9 @@ export class SlotLedger {
     return inUse
   }
 
-  /** Returns the state of each router, for display only. */
-  routerStates(): readonly LedgerRouterState[] {
-    return [...this.#leases.values()].map(lease => ({
-      routerId: lease.routerId,
-      isLeaving: lease.isLeaving,
-      demand: lease.demand,
-      ackedVersion: lease.ackedVersion,
-      sentVersion: lease.sentVersion,
-      held: Object.fromEntries(lease.held),
-    }))
+  /** Returns the lease of each router, for inspection only. */
+  leases(): readonly Readonly<RouterLease>[] {
+    return [...this.#leases.values()]
   }
 
   /** Ends a rebalancing turn. @returns true if slots may now be moved to follow demand */
@@ -441,13 +434,7 @@ export class SlotLedger {
     const all = [...this.#instances.values()]
     const targets = distribute({
       instances: this.#absent.isEmpty ? all : all.map(one => ({ ...one, slots: this.#absent.leftOf(one) })),
-      routers: staying.map(({ routerId, lastingDemand, target, inUse, isStarved }) => ({
-        routerId,
-        demand: lastingDemand,
-        current: target,
-        inUse,
-        isStarved,
-      })),
+      routers: staying,
       turn: this.#round,
     })
     return [...targets.values()]

@@ -30,11 +30,7 @@ export class Advice {
    * Replaces the other routers' reports of ejected instances. An earlier report that is missing from `reports` ends.
    */
   replace(reports: readonly EjectionReport[]): void {
-    const byInstance = new Map<InstanceId, EjectionReport[]>()
-    for (const report of reports) {
-      byInstance.getOrInsertComputed(report.instanceId, () => []).push(report)
-    }
-    this.#reports = byInstance.size === 0 ? NO_ENTRIES : byInstance
+    this.#reports = reports.length === 0 ? NO_ENTRIES : Map.groupBy(reports, ({ instanceId }) => instanceId)
   }
 
   concerns(instanceId: InstanceId): boolean {

@@ -1,12 +1,8 @@
-import type { InstanceId, Millis } from '@waiter/base'
+import type { AssignedInstance } from '../slot.ts'
 
 /** The description of an instance that a lender sends to a borrower. */
-export interface BorrowedInstance {
-  readonly instanceId: InstanceId
-  readonly host: string
-  readonly port: number
-  readonly startedAtMs: Millis
-  readonly expired?: boolean
+export interface BorrowedInstance
+  extends Pick<AssignedInstance, 'instanceId' | 'host' | 'port' | 'startedAtMs' | 'expired'> {
   readonly extraPorts: readonly number[]
   readonly logDirectory: string | null
 }

@@ -17,9 +17,11 @@ import type { BorrowedInstance } from './borrowed-instance.ts'
 
 export interface InstancePoolOptions {
   readonly loadBalancing: Balancing
+  /** The limit on concurrent requests from this router to one instance, regardless of the assignment. */
   readonly concurrencyLevel: number
   readonly ejection: EjectionConfig
   readonly prng: Prng
+  /** True if requests may be pinned to the instance that has their session (rules S1 to S6). */
   readonly hasSessions?: boolean
 }
 
@@ -93,9 +95,8 @@ export class InstancePool {
     this.#concurrencyLevel = concurrencyLevel
   }
 
-  /** Applies a new assignment. Returns the instances that it removed and that are already idle. */
-  assign(assignment: readonly AssignedInstance[], nowMs: number): readonly InstanceId[] {
-    const idle: InstanceId[] = []
+  /** Applies a new assignment. */
+  assign(assignment: readonly AssignedInstance[], nowMs: number): void {
     const assigned = new Set<InstanceId>()
     this.#tested = undefined
     for (const instance of assignment) {
@@ -104,7 +105,6 @@ export class InstancePool {
     }
     for (const entry of this.#entries.values()) {
       if (assigned.has(entry.instanceId)) continue
-      if (!entry.isRetired && entry.inUse === 0) idle.push(entry.instanceId)
       entry.retire()
       this.#suspects = withoutMember(this.#suspects, entry)
       this.#forgetIfDone(entry)
@@ -112,7 +112,6 @@ export class InstancePool {
     if (this.#ejected.size > 0) this.suspicionVersion++
     this.#clearDueEjections(nowMs)
     this.#rebuild()
-    return idle
   }
 
   /**

@@ -1,26 +1,18 @@
-import { assert, type InstanceId, type Prng } from '@waiter/base'
+import { assert, type InstanceId } from '@waiter/base'
 import { type EjectionKind, InstanceEntry } from '../balancing/instance-entry.ts'
-import type { Balancing } from '../balancing/policies.ts'
 import { PinnedQueues } from '../queue/pinned-queues.ts'
 import type { QueuedRequest, QueueFailure, ServiceFailure } from '../queue/queued-request.ts'
 import { type Place, RequestQueue } from '../queue/request-queue.ts'
 import { type GateLimit, RouteGate } from '../queue/route-gate.ts'
-import type { AssignedInstance, EjectionConfig, ReleaseStatus, Slot } from '../slot.ts'
+import type { AssignedInstance, ReleaseStatus, Slot } from '../slot.ts'
 import type { EjectionReport } from './advice.ts'
 import type { BorrowedInstance } from './borrowed-instance.ts'
-import { InstancePool } from './instance-pool.ts'
+import { InstancePool, type InstancePoolOptions } from './instance-pool.ts'
 
 /** The settings of a service's reservation machine. */
-export interface ReservationMachineOptions {
-  readonly loadBalancing: Balancing
-  /** The limit on concurrent requests from this router to one instance, regardless of the assignment. */
-  readonly concurrencyLevel: number
-  readonly ejection: EjectionConfig
+export interface ReservationMachineOptions extends InstancePoolOptions {
   /** The limit on queued requests (`max-queue-length`). Further requests are rejected. */
   readonly maxQueueLength: number
-  readonly prng: Prng
-  /** True if requests may be pinned to the instance that has their session (rules S1 to S6). */
-  readonly hasSessions?: boolean
 }
 
 /** A router whose own slots take a request from its queue at least this often serves its newest requests alone. */
@@ -46,15 +38,7 @@ export interface Suspicion {
 }
 
 /** One instance as `/state` shows it. */
-export interface InstanceSlotState {
-  readonly instanceId: InstanceId
-  readonly host: string
-  readonly port: number
-  readonly slots: number
-  readonly inUse: number
-  readonly startedAtMs: number
-  readonly isExpired: boolean
-  readonly isRetired: boolean
+export interface InstanceSlotState extends Slot {
   readonly isUsable: boolean
   readonly consecutiveFailures: number
   readonly ejectedUntilMs: number | null
@@ -170,21 +154,18 @@ export class ReservationMachine {
    * Ends one grant. A slot that becomes free goes to the head of the queue before this returns.
    *
    * @param latencyMs the response time; negative if it is unknown, and `Infinity` if the response was a failure
-   * @returns true if this was the last request on a retired instance, which the leader waits for
    */
-  release(slot: Slot, status: ReleaseStatus, nowMs: number, latencyMs = -1): boolean {
+  release(slot: Slot, status: ReleaseStatus, nowMs: number, latencyMs = -1): void {
     assert(slot instanceof InstanceEntry && slot.inUse > 0, 'a slot is released once for each grant')
     this.#nowMs = nowMs
     this.#recordStatus(slot, status, nowMs, latencyMs)
     if (status === 'success-async') {
       slot.noteEnd(true, nowMs)
-      return false
+      return
     }
     this.#pool.giveBack(slot)
     if (status !== 'unused') slot.noteEnd(status === 'success' || status === 'instance-busy', nowMs)
-    const isLastOfRetired = slot.isRetired && slot.inUse === 0
     if (!this.#queue.isEmpty || this.pinned !== undefined || this.#gate !== undefined) this.#serve()
-    return isLastOfRetired
   }
 
   /** Counts a failure of the instance now, and leaves the grant in use. Release it later as `unused`. */
@@ -279,10 +260,6 @@ export class ReservationMachine {
     this.#serve()
   }
 
-  cancelForeign(request: QueuedRequest): boolean {
-    return this.cancel(request)
-  }
-
   /**
    * Returns when the oldest queued request began to wait, among local requests and those of other routers that
    * `isOther` accepts. Returns undefined if there is none, and -Infinity if requests of another token (a different
@@ -307,17 +284,15 @@ export class ReservationMachine {
    * until their slots are released. An assignment with at least one slot clears a failure set by `fail`.
    *
    * @param limit replaces the limit on routes in the same step, so that no request sees only half of the change
-   * @returns the retired instances that have no requests
    */
-  update(assignment: readonly AssignedInstance[], nowMs: number, limit?: GateLimit): readonly InstanceId[] {
+  update(assignment: readonly AssignedInstance[], nowMs: number, limit?: GateLimit): void {
     this.#nowMs = nowMs
     this.#setLimit(limit, nowMs)
     const wasCold = this.#pool.entries.size === 0
-    const idle = this.#pool.assign(assignment, nowMs)
+    this.#pool.assign(assignment, nowMs)
     if (wasCold && assignment.length > 0) this.#queue.order.warmSinceMs = nowMs
     if (this.#pool.slotsAssigned > 0) this.#failure = undefined
     this.#serve()
-    return idle
   }
 
   /**
