@@ -31,7 +31,6 @@ export type {
   FailedPlace,
   Fence,
   HostScheduler,
-  InstanceFlag,
   InstanceRecord,
   InstanceRef,
   InstanceState,
@@ -46,7 +45,6 @@ export type {
   PlatformStatus,
   Scheduler,
   SchedulerEvent,
-  ServiceInUse,
   ServiceRecord,
   SilentHost,
 } from './scheduler.ts'

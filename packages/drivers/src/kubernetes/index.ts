@@ -1,4 +1,4 @@
 export { openConnection as openKubernetesConnection } from './api/connection.ts'
 export type { ObjectTokens } from './objects/object-tokens.ts'
 export { openKubernetesScheduler } from './open-kubernetes.ts'
-export type { AccessLists, AccessSource } from './spec/current-policy.ts'
+export type { AccessSource } from './spec/current-policy.ts'

@@ -1,7 +1,7 @@
 /** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
 
 export { watchEarlierRelays } from '../links/relay-notes.ts'
-export { findAccount, type UserIdentity } from './accounts.ts'
+export { findAccount } from './accounts.ts'
 export { provideAccount } from './created-accounts.ts'
 export { DotlessFolder } from './dotless/dotless-folder.ts'
 export type { InstanceObserver } from './instance-observer.ts'
@@ -11,4 +11,4 @@ export { findFilterObstacle, type PortFilterSettings } from './port-filter.ts'
 export type { InstanceNetwork, OpenContainers } from './process-options.ts'
 export { createProcessScheduler, type ProcessScheduler } from './process-scheduler.ts'
 export { createRunAsUser } from './run-as-user.ts'
-export type { PendingStart, StartAdditions, StartStep } from './start-steps.ts'
+export type { StartStep } from './start-steps.ts'

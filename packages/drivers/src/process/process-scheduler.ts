@@ -328,11 +328,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     return this.#files.sandboxes.find(instance.serviceId, instance.instanceId)
   }
 
-  /** Returns why the last start of this service failed (no port, no space), or null if it succeeded. */
-  startProblem(id: ServiceId): string | null {
-    return this.#services.get(id)?.problem?.message ?? null
-  }
-
   async stop(): Promise<void> {
     if (!this.#isClosed) {
       this.#isClosed = true

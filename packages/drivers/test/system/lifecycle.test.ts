@@ -274,8 +274,8 @@ t.test('a port in use is skipped; a lack of ports is reported and the start is r
   await scheduler.create(createExampleDefinition('s', healthyCommand(), { 'grace-period-secs': 0 }), 1, FENCE)
   const poll = setInterval(() => clock.advance(500), 20)
   t.teardown(() => clearInterval(poll))
-  await eventually(() => scheduler.startProblem('s') ?? undefined, 'the problem')
-  t.match(scheduler.startProblem('s'), `Only 0 of 1 ports are free in ${taken}-${taken}`)
+  await eventually(() => scheduler.services.get('s')?.problem?.message, 'the problem')
+  t.match(scheduler.services.get('s')?.problem?.message, `Only 0 of 1 ports are free in ${taken}-${taken}`)
   t.match(logs[0], 'Trying again every 1000 ms')
   t.equal(logs.length, 1, 'said once, not at every try')
   await view.until('who watches hears of it', () =>
@@ -286,7 +286,7 @@ t.test('a port in use is skipped; a lack of ports is reported and the start is r
   clearInterval(poll)
   const [instance] = await view.untilHealthy('s', 1)
   t.equal(instance?.port, taken)
-  t.equal(scheduler.startProblem('s'), null)
+  t.equal(scheduler.services.get('s')?.problem, null)
   t.equal(view.services.get('s')?.startTrouble, null, 'and that it is over')
 })
 
@@ -299,9 +299,9 @@ t.test('the port of an instance that was never healthy is not quarantined', asyn
 t.test('a failure to start a process is reported and retried', async t => {
   const { scheduler, logs } = await openScheduler(t, { shell: '/no/such/shell' })
   await scheduler.create(createExampleDefinition('s', 'true'), 1, FENCE)
-  await eventually(() => scheduler.startProblem('s') ?? undefined, 'the problem')
+  await eventually(() => scheduler.services.get('s')?.problem?.message, 'the problem')
   t.match(
-    scheduler.startProblem('s'),
+    scheduler.services.get('s')?.problem?.message,
     /Could not start an instance of s: ENOENT. Install Bash: .no.such.shell is missing/,
   )
   t.match(logs[0], 'WTR_START_FAILED')

@@ -39,6 +39,6 @@ t.test('the error of a start step says why the service does not start', async t 
   const startSteps = [forService('s', () => Promise.reject(schedulerError('WTR_START_FAILED', 'No code.')))]
   const { scheduler } = await openScheduler(t, { startSteps })
   await scheduler.create(createExampleDefinition('s', 'true'), 1, FENCE)
-  await eventually(() => scheduler.startProblem('s') ?? undefined, 'the problem')
-  t.equal(scheduler.startProblem('s'), 'No code.')
+  await eventually(() => scheduler.services.get('s')?.problem?.message, 'the problem')
+  t.equal(scheduler.services.get('s')?.problem?.message, 'No code.')
 })

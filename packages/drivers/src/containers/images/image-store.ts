@@ -1,8 +1,7 @@
-import type { LeaderStore, StoreEntry } from '@waiter/base'
+import type { LeaderStore } from '@waiter/base'
 
 /** The cluster's store, as any host uses it. Only `peek` works while the cluster has no leader. */
 export interface ImageStore extends LeaderStore {
-  get(key: string): Promise<StoreEntry | undefined>
   /** Reads a value from this node's copy, which may lag behind the leader's. */
   peek(key: string): string | undefined
 }
