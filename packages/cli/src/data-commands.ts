@@ -1,5 +1,4 @@
 import { collect, lazy, seconds, type WaiterCommand } from './add-command.ts'
-import { withExamples } from './help/format-help.ts'
 
 /** The default time that `waiter data remove` waits for the host. */
 const REMOVE_S = 60
@@ -15,15 +14,6 @@ export function addDataCommands(program: WaiterCommand): void {
     .option('--free', 'first remove unused releases, images and caches, and files of ended instances; no data')
     .withFormats()
   const data = program.add('data', 'list, remove and move the data directories of tokens')
-  withExamples(
-    data,
-    ['data list', 'show the host and path of each directory'],
-    ['data keep shop HOME uploads', 'keep the files that shop writes there'],
-    ['data recover shop', 'list the files that earlier instances of shop have left'],
-    ['data remove shop', 'delete the data of the deleted token shop'],
-    ['data take-over shop:91f3c04be6d8', 'give shop the data of an earlier shop'],
-    ['data assign shop --node b-1', 'use the copy that you have made on the host of b-1'],
-  )
   data
     .add('list [token]', 'list data directories, including those of deleted tokens')
     .runs(lazy(async () => (await load()).listData))

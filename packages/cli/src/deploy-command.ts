@@ -1,6 +1,5 @@
 import { Option } from 'commander'
 import { collect, lazy, orFolderToken, seconds, type WaiterCommand, wholeNumber } from './add-command.ts'
-import { withExamples } from './help/format-help.ts'
 
 const PORT_MAX = 65_535
 
@@ -42,14 +41,6 @@ export function addDeploy(program: WaiterCommand): void {
     .option('--rebuild', 'build again although nothing has changed')
     .option('-n, --dry-run', 'only print the settings and the files to upload')
   withLimits(command).withFormats()
-  withExamples(
-    command,
-    ['deploy', 'deploy this folder under its own name'],
-    ['deploy ./web --name shop', 'deploy the folder web as the token shop'],
-    ['deploy --image nginx --port 80', 'deploy an image as the token nginx'],
-    ['deploy --tag next', 'try this folder at an address of its own; then: waiter promote'],
-    ['deploy --init', 'write the detected settings to a file that you can edit'],
-  )
 }
 
 export function addPromote(program: WaiterCommand): void {
@@ -57,7 +48,6 @@ export function addPromote(program: WaiterCommand): void {
     .add('promote <token> <tag>', 'give a tagged version all requests, without another build')
     .runs(orFolderToken(lazy(async () => (await import('./deploy/deploy.ts')).promote)))
   withLimits(command).withFormats()
-  withExamples(command, ['promote shop next', 'deploy the trial of waiter deploy --tag next'])
 }
 
 function withLimits(command: WaiterCommand): WaiterCommand {

@@ -1,5 +1,4 @@
 import { lazy, type WaiterCommand } from './add-command.ts'
-import { withExamples } from './help/format-help.ts'
 
 /** Adds `waiter registry`. */
 export function addRegistryCommands(program: WaiterCommand): void {
@@ -18,10 +17,4 @@ export function addRegistryCommands(program: WaiterCommand): void {
     .runs(lazy(async () => (await load()).listLogins))
     .alias('ls')
     .withFormats()
-  withExamples(
-    registry,
-    ['registry login ghcr.io alice', 'ask for the password, without showing it'],
-    ['registry login docker.io alice < token.txt', 'take the password from a file'],
-    ['registry logout ghcr.io', 'remove the login'],
-  )
 }

@@ -1,5 +1,4 @@
 import { type WaiterCommand, wholeNumber } from './add-command.ts'
-import { withExamples } from './help/format-help.ts'
 
 const TIMEOUT_S_MAX = 86_400
 
@@ -21,10 +20,4 @@ export function addRun(program: WaiterCommand): void {
     .option('--latest', 'use the latest version, even if another one gets the requests')
     .option('--timeout <seconds>', 'stop it after this time (default: 3600)', wholeNumber(1, TIMEOUT_S_MAX))
     .option('-T, --no-terminal', 'give it no terminal, even if you are at one')
-  withExamples(
-    run,
-    ['run shop -- python manage.py shell', 'open a Django shell'],
-    ['run -- bash', 'look around, with the token of this folder'],
-    ["run shop -- 'pg_dump $DATABASE_URL' >dump", 'one quoted word is a line for the shell'],
-  )
 }

@@ -1,5 +1,4 @@
 import { lazy, orFolderToken, seconds, type WaiterCommand } from './add-command.ts'
-import { withExamples } from './help/format-help.ts'
 
 /** Adds `waiter secrets`. */
 export function addSecretCommands(program: WaiterCommand): void {
@@ -28,12 +27,4 @@ export function addSecretCommands(program: WaiterCommand): void {
   addChange('import [token] [file]', 'set all variables of a .env file, or of standard input')
     .runs(orFolderToken(lazy(async () => (await load()).importSecrets)))
     .option(...create)
-  withExamples(
-    secrets,
-    ['secrets set shop API_KEY', 'ask for the value, without showing it'],
-    ['secrets set shop TLS_KEY < key.pem', 'take the value from a file'],
-    ['secrets import shop .env', 'set all variables of a file at once'],
-    ['secrets import shop .env --create', 'do so before the first deployment'],
-    ['secrets unset shop API_KEY', 'remove a secret'],
-  )
 }

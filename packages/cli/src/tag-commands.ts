@@ -1,6 +1,5 @@
 import { Option } from 'commander'
 import { orFolderToken, type Run, type WaiterCommand } from './add-command.ts'
-import { withExamples } from './help/format-help.ts'
 
 /** Adds `waiter tag`. */
 export function addTagCommands(program: WaiterCommand): void {
@@ -39,11 +38,4 @@ export function addTagCommands(program: WaiterCommand): void {
     .alias('rm')
     .option('--break-links', 'also if the links of other tokens name it')
   for (const command of tag.commands) command.withFormats()
-  withExamples(
-    tag,
-    ['tag set shop v1', 'keep the latest version at the address shop---v1'],
-    ['tag set shop v1 3f9c2ab410', 'move the tag to a version of waiter history shop'],
-    ['tag open shop next', 'let others call the trial of waiter deploy --tag next'],
-    ['tag expire shop v1 30d', 'remove the tag when nobody has called it for 30 days'],
-  )
 }

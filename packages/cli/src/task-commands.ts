@@ -1,16 +1,10 @@
 import { lazy, type WaiterCommand } from './add-command.ts'
-import { withExamples } from './help/format-help.ts'
 
 const load = () => import('./commands/tasks.ts')
 
 /** Adds `waiter tasks`. */
 export function addTaskCommands(program: WaiterCommand): void {
   const tasks = program.add('tasks', 'list and stop running builds, commands and release steps')
-  withExamples(
-    tasks,
-    ['tasks list', "show yours, or as an administrator everybody's"],
-    ['tasks stop build-3f9c2a7e51d0', 'stop one'],
-  )
   tasks
     .add('list', 'list those that run or wait')
     .runs(lazy(async () => (await load()).listTasks))

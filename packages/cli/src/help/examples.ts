@@ -1,8 +1,14 @@
 import type { Command } from 'commander'
-import { withExamples } from './format-help.ts'
 
-/** Examples by command. A command may also bring its own, with `withExamples`. A test parses every example. */
+/** Examples by command. Each is a command line without `waiter`, and what it does. A test parses every example. */
 const EXAMPLES: Readonly<Record<string, readonly (readonly [line: string, effect: string])[]>> = {
+  deploy: [
+    ['deploy', 'deploy this folder under its own name'],
+    ['deploy ./web --name shop', 'deploy the folder web as the token shop'],
+    ['deploy --image nginx --port 80', 'deploy an image as the token nginx'],
+    ['deploy --tag next', 'try this folder at an address of its own; then: waiter promote'],
+    ['deploy --init', 'write the detected settings to a file that you can edit'],
+  ],
   status: [
     ['status', 'list your services, those that need attention first'],
     ['status shop --watch', 'watch one service scale'],
@@ -21,6 +27,31 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [line: string, effect
     ['open shop /admin', 'open a page of the service'],
     ['open shop --print', 'print its URL for a script'],
   ],
+  run: [
+    ['run shop -- python manage.py shell', 'open a Django shell'],
+    ['run -- bash', 'look around, with the token of this folder'],
+    ["run shop -- 'pg_dump $DATABASE_URL' >dump", 'one quoted word is a line for the shell'],
+  ],
+  secrets: [
+    ['secrets set shop API_KEY', 'ask for the value, without showing it'],
+    ['secrets set shop TLS_KEY < key.pem', 'take the value from a file'],
+    ['secrets import shop .env', 'set all variables of a file at once'],
+    ['secrets import shop .env --create', 'do so before the first deployment'],
+    ['secrets unset shop API_KEY', 'remove a secret'],
+  ],
+  registry: [
+    ['registry login ghcr.io alice', 'ask for the password, without showing it'],
+    ['registry login docker.io alice < token.txt', 'take the password from a file'],
+    ['registry logout ghcr.io', 'remove the login'],
+  ],
+  data: [
+    ['data list', 'show the host and path of each directory'],
+    ['data keep shop HOME uploads', 'keep the files that shop writes there'],
+    ['data recover shop', 'list the files that earlier instances of shop have left'],
+    ['data remove shop', 'delete the data of the deleted token shop'],
+    ['data take-over shop:91f3c04be6d8', 'give shop the data of an earlier shop'],
+    ['data assign shop --node b-1', 'use the copy that you have made on the host of b-1'],
+  ],
   history: [['history shop', 'find the version to give to waiter rollback --to']],
   explain: [['explain shop', 'find out why it does not start, or why it has this many instances']],
   restart: [['restart shop --wait', 'replace all instances while they serve']],
@@ -29,6 +60,13 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [line: string, effect
     ["maintenance start shop 'Back at noon'", 'answer all requests with this message'],
     ['maintenance stop shop', 'serve again'],
   ],
+  tag: [
+    ['tag set shop v1', 'keep the latest version at the address shop---v1'],
+    ['tag set shop v1 3f9c2ab410', 'move the tag to a version of waiter history shop'],
+    ['tag open shop next', 'let others call the trial of waiter deploy --tag next'],
+    ['tag expire shop v1 30d', 'remove the tag when nobody has called it for 30 days'],
+  ],
+  promote: [['promote shop next', 'deploy the trial of waiter deploy --tag next']],
   tokens: [['tokens --all', 'list the tokens of all users']],
   show: [
     ['show shop', 'show the token and its services'],
@@ -52,6 +90,10 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [line: string, effect
   delete: [['delete shop --in-use', 'delete a token although its service runs']],
   ping: [['ping shop', 'start it before the first request comes']],
   kill: [['kill shop', 'stop all its instances']],
+  tasks: [
+    ['tasks list', "show yours, or as an administrator everybody's"],
+    ['tasks stop build-3f9c2a7e51d0', 'stop one'],
+  ],
   ssh: [['ssh shop ls -l', 'run one command instead of a shell']],
   login: [
     ['login https://waiter.example.com', 'ask for the key, and use this Waiter from now on'],
@@ -67,7 +109,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [line: string, effect
 /** Appends the examples to the help of their commands. */
 export function addExamples(program: Command): void {
   for (const command of program.commands) {
-    const examples = EXAMPLES[command.name()]
-    if (examples !== undefined) withExamples(command, ...examples)
+    const lines = EXAMPLES[command.name()]?.flatMap(([line, effect]) => [`  # ${effect}`, `  waiter ${line}`])
+    if (lines !== undefined) command.addHelpText('after', ['', 'Examples:', ...lines].join('\n'))
   }
 }

@@ -10,15 +10,6 @@ export const HELP_LAYOUT: HelpConfiguration = {
     command.parent === null ? formatOverview(command, help) : Help.prototype.formatHelp.call(help, command, help),
 }
 
-/** Appends examples to the help of a command. Each is a command line without `waiter`, and what it does. */
-export function withExamples(
-  command: Command,
-  ...examples: readonly (readonly [line: string, effect: string])[]
-): Command {
-  const lines = examples.flatMap(([line, effect]) => [`  # ${effect}`, `  waiter ${line}`])
-  return command.addHelpText('after', ['', 'Examples:', ...lines].join('\n'))
-}
-
 function formatOverview(program: Command, help: Help): string {
   const commands = help.visibleCommands(program)
   const grouped = GROUPS.flatMap(([, names]) => names)
