@@ -2,6 +2,7 @@ import { StringDecoder } from 'node:string_decoder'
 import { printable, WaiterError } from '@waiter/base'
 import type { StepReport } from '@waiter/status'
 import type { WaiterApi } from '../http/waiter-api.ts'
+import { splitLines } from '../output/split-lines.ts'
 import { ask } from './status-api.ts'
 
 /** The limit on the calls of one `read`, so that an endless output does not keep the caller from its own work. */
@@ -21,9 +22,9 @@ export class StepOutput {
   readonly #of: TokenVersion
   readonly #print: (line: string) => void
   readonly #decoder = new StringDecoder()
+  readonly #lines = splitLines(LINE_CHARS_MAX, line => this.#print(line))
   #task: string | undefined
   #from = 0
-  #rest = ''
 
   constructor(api: WaiterApi, of: TokenVersion, print: (line: string) => void) {
     this.#api = api
@@ -40,7 +41,7 @@ export class StepOutput {
       this.#task = step.task
       this.#from = next
       if (skipped > 0) this.#print(`(${skipped} bytes are left out)`)
-      this.#take(this.#decoder.write(Buffer.from(output, 'base64')))
+      this.#lines.write(this.#decoder.write(Buffer.from(output, 'base64')))
       if (output === '' || pieces === PIECES_MAX) return step
     }
   }
@@ -55,15 +56,7 @@ export class StepOutput {
 
   /** Prints a last line that lacks its line break. */
   end(): void {
-    const rest = this.#rest + this.#decoder.end()
-    this.#rest = ''
-    if (rest !== '') this.#print(rest)
-  }
-
-  #take(text: string): void {
-    const lines = (this.#rest + text).split('\n')
-    this.#rest = lines.pop() ?? ''
-    for (const line of lines) this.#print(line)
-    if (this.#rest.length > LINE_CHARS_MAX) this.end()
+    this.#lines.write(this.#decoder.end())
+    this.#lines.end()
   }
 }

@@ -7,6 +7,7 @@ import { cliError } from '../../errors.ts'
 import type { ApiRequest } from '../../http/messages.ts'
 import { refusal } from '../../http/problems.ts'
 import { isJson, type Json, textOf, type WaiterApi } from '../../http/waiter-api.ts'
+import { splitLines } from '../../output/split-lines.ts'
 import { ask } from '../../status/status-api.ts'
 import type { Built } from '../keys/rule.ts'
 import { withRetries } from '../retry.ts'
@@ -131,20 +132,4 @@ function parseEvent(line: string): Json {
 /** Removes colours, and keeps only the last state of a progress bar. */
 function cleanLine(line: string): string {
   return stripVTControlCharacters(line).trimEnd().split('\r').at(-1) ?? ''
-}
-
-/** Joins pieces of text into lines. An unfinished line is passed on once it is longer than `charsMax`. */
-function splitLines(charsMax: number, take: (line: string) => void): { write(text: string): void; end(): void } {
-  let rest = ''
-  const end = (): void => {
-    if (rest !== '') take(rest)
-    rest = ''
-  }
-  const write = (text: string): void => {
-    const lines = (rest + text).split('\n')
-    rest = lines.pop() ?? ''
-    for (const line of lines) take(line)
-    if (rest.length > charsMax) end()
-  }
-  return { write, end }
 }
