@@ -50,20 +50,14 @@ export class Fields {
   }
 
   text(key: string): string | undefined {
-    const value = this.#take(key)
-    if (value == null) return undefined
-    if (typeof value === 'string') return value
-    this.note([key], 'it must be text')
-    return undefined
+    return this.#read(key, 'text', value => (typeof value === 'string' ? value : undefined))
   }
 
   /** Reads a string or a number as written, because Kubernetes accepts both for quantities. */
   scalar(key: string): string | undefined {
-    const value = this.#take(key)
-    if (value == null) return undefined
-    if (typeof value === 'string' || typeof value === 'number') return String(value)
-    this.note([key], 'it must be text or a number')
-    return undefined
+    return this.#read(key, 'text or a number', value =>
+      typeof value === 'string' || typeof value === 'number' ? String(value) : undefined,
+    )
   }
 
   /** Reads a duration such as `1m30s`, in seconds. */
@@ -76,23 +70,21 @@ export class Fields {
 
   /** Reads a number, which annotations store as a string. */
   number(key: string): number | undefined {
-    const value = this.#take(key)
-    if (value == null) return undefined
-    const number = typeof value === 'string' && value.trim() !== '' ? Number(value) : value
-    if (typeof number === 'number' && Number.isFinite(number)) return number
-    this.note([key], 'it must be a number')
-    return undefined
+    return this.#read(key, 'a number', value => {
+      const number = typeof value === 'string' && value.trim() !== '' ? Number(value) : value
+      return typeof number === 'number' && Number.isFinite(number) ? number : undefined
+    })
   }
 
   /** Reads a nested map. A missing key gives an empty map. */
   map(key: string): Fields {
-    const value = this.#take(key)
-    if (value != null && !isJsonObject(value)) this.note([key], 'it must be a map')
-    return new Fields(isJsonObject(value) ? value : {}, [...this.#path, key], this.#notes)
+    const map = this.#read<JsonObject>(key, 'a map', value => (isJsonObject(value) ? value : undefined))
+    return new Fields(map ?? {}, [...this.#path, key], this.#notes)
   }
 
   maps(key: string): readonly Fields[] {
-    return this.#list(key).flatMap((item, index) => {
+    const items = this.#read<readonly unknown[]>(key, 'a list', value => (Array.isArray(value) ? value : undefined))
+    return (items ?? []).flatMap((item, index) => {
       if (isJsonObject(item)) return [new Fields(item, [...this.#path, key, String(index)], this.#notes)]
       this.note([key, String(index)], 'it must be a map')
       return []
@@ -132,17 +124,14 @@ export class Fields {
     this.#notes.push({ path: full, message: `${nameOf(full)}: ${reason}`, kind })
   }
 
-  #list(key: string): readonly unknown[] {
-    const value = this.#take(key)
-    if (value == null) return []
-    if (Array.isArray(value)) return value
-    this.note([key], 'it must be a list')
-    return []
-  }
-
-  #take(key: string): unknown {
+  /** Consumes a key, and reports its value if `convert` returns undefined for it. */
+  #read<Value>(key: string, expected: string, convert: (value: unknown) => Value | undefined): Value | undefined {
     this.#taken.add(key)
-    return ownValue(this.#map, key)
+    const value = ownValue(this.#map, key)
+    if (value == null) return undefined
+    const converted = convert(value)
+    if (converted === undefined) this.note([key], `it must be ${expected}`)
+    return converted
   }
 }
 
