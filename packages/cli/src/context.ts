@@ -92,9 +92,8 @@ export function restrictTo(context: CommandContext, names: readonly string[]): C
 function findCluster(config: CliConfig, name: string): Cluster {
   const known = clusterNamed(config, name)
   if (known !== undefined) return known
-  const [cluster] = chooseClusters(config, { url: name })
-  const { url } = cluster as Cluster
-  return [...config.clusters, ...config.disabled].find(one => one.url === url) ?? (cluster as Cluster)
+  const cluster = clusterAt(config, name, '--url')
+  return [...config.clusters, ...config.disabled].find(one => one.url === cluster.url) ?? cluster
 }
 
 export function formatOf({ json, yaml }: FormatOptions): Format {
@@ -153,9 +152,11 @@ export function onlyOne<T extends { readonly api: WaiterApi }>(
   throw cliError('notDone', `${what} exists in ${names}; say which with --cluster NAME${hint}`)
 }
 
+const NAME_A_CLUSTER = 'say which cluster with --cluster NAME or --url URL'
+
 /** Returns the only selected cluster. Commands that change a whole cluster need exactly one. */
-export function onlyCluster({ apis }: CommandContext): WaiterApi {
+export function onlyCluster({ apis }: CommandContext, refusal = NAME_A_CLUSTER): WaiterApi {
   const [api, ...others] = apis
   if (api !== undefined && others.length === 0) return api
-  throw cliError('usage', 'say which cluster with --cluster NAME or --url URL')
+  throw cliError('usage', refusal)
 }

@@ -2,9 +2,10 @@ import type { JsonObject } from '@waiter/documents'
 import t, { type Test } from 'tap'
 import { choosePlan } from '../../buildpack/src/choose/choose-plan.ts'
 import type { Plan } from '../../buildpack/src/plan.ts'
+import { deriveTokenName } from '../../buildpack/src/token-name.ts'
 import { openSource } from '../src/deploy/folder/open-source.ts'
 import { type ReadProject, readProject } from '../src/deploy/folder/read-project.ts'
-import { nameImageVersion, parseImageName, tokenNameOf } from '../src/deploy/image-name.ts'
+import { nameImageVersion, parseImageName } from '../src/deploy/image-name.ts'
 import { readFlagKeys } from '../src/deploy/read/flag-keys.ts'
 import { createFolder, type Files } from './support/folders.ts'
 import { composeBody, composeImageBody } from './support/tokens.ts'
@@ -26,7 +27,10 @@ t.test('an image names the token and the version', async t => {
     [`shop:7@${DIGEST}`, 'shop', '7-abababababab'],
   ] as const) {
     const name = parseImageName(reference)
-    t.strictSame([tokenNameOf(name), nameImageVersion(name, new Date('2026-01-02T03:04:05Z'))], [token, version])
+    t.strictSame(
+      [deriveTokenName(name.name), nameImageVersion(name, new Date('2026-01-02T03:04:05Z'))],
+      [token, version],
+    )
   }
   for (const text of [
     '',

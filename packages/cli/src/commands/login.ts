@@ -2,7 +2,7 @@ import { printable, WaiterError } from '@waiter/base'
 import { clusterAt, clusterNamed } from '../config/choose-clusters.ts'
 import type { Cluster } from '../config/cluster.ts'
 import { KEY, loginsFileOf, readLogins, writeLogins } from '../config/logins.ts'
-import type { CommandContext } from '../context.ts'
+import { type CommandContext, onlyCluster } from '../context.ts'
 import { readText } from '../documents/read-text.ts'
 import { cliError, ERRORS, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
@@ -50,11 +50,9 @@ export async function logout(context: CommandContext, name: string | undefined):
   return EXIT.ok
 }
 
-function chooseCluster({ config, apis }: CommandContext, name: string | undefined): Cluster {
-  if (name !== undefined) return clusterNamed(config, name) ?? clusterAt(config, name, 'the URL')
-  const [api, ...others] = apis
-  if (api !== undefined && others.length === 0) return api.cluster
-  throw cliError('usage', 'several clusters are configured; give the name or the URL of one')
+function chooseCluster(context: CommandContext, name: string | undefined): Cluster {
+  if (name !== undefined) return clusterNamed(context.config, name) ?? clusterAt(context.config, name, 'the URL')
+  return onlyCluster(context, 'several clusters are configured; give the name or the URL of one').cluster
 }
 
 /** Returns the user that Waiter takes this key, or a request without one, for. Undefined means a 401. */

@@ -44,7 +44,7 @@ export async function takeSnapshot(
   const append = (piece: string | Uint8Array): void => writing(file, () => replacement.write(piece))
   const records = new Map<ReleaseId, ReleaseRecord>()
   const deployed = new Map<string, ReleaseId>()
-  await api.takeSnapshot(async piece => {
+  await api.download('/cluster/snapshot', async piece => {
     const entries = reader.push(piece)
     noteReleases(entries, records)
     for (const entry of entries) noteDeployed(entry, deployed)

@@ -3,17 +3,18 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { printable, WaiterError } from '@waiter/base'
 import { compilePattern } from '@waiter/services'
-import type { CommandContext } from '../context.ts'
+import { type CommandContext, onlyCluster } from '../context.ts'
 import { readDocument } from '../documents/read-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { readMany } from '../http/read-many.ts'
-import { isJson, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { isJson, type Json, objectOf, textOf } from '../http/waiter-api.ts'
 import { type AsMeOptions, describeOwnersService } from '../lookup/owners-service.ts'
 import { renderData } from '../output/format.ts'
 import { saveFile } from '../output/save-file.ts'
 
 /** A backup is written as one string, so the command can read every one that it has written. */
 const BACKUP_BYTES_MAX = constants.MAX_STRING_LENGTH
+const NAME_A_CLUSTER = 'say which cluster, by URL or with --cluster NAME'
 
 export interface BackupOptions {
   readonly dryRun?: boolean
@@ -23,7 +24,7 @@ export interface BackupOptions {
 
 /** `waiter token-syncer backup-tokens FILE`: saves all tokens of a cluster, with their metadata, to a file. */
 export async function backupTokens(context: CommandContext, file: string, options: BackupOptions): Promise<number> {
-  const api = onlyCluster(context)
+  const api = onlyCluster(context, NAME_A_CLUSTER)
   const path = resolve(context.io.workingDirectory, file)
   const earlier: Json = existsSync(path) ? await readDocument(context.io, file, 'json', BACKUP_BYTES_MAX) : {}
   const entries = await api.listTokens({ include: ['deleted', 'metadata'] })
@@ -53,7 +54,7 @@ export interface RestoreOptions {
  * the cluster has an older version.
  */
 export async function restoreTokens(context: CommandContext, file: string, options: RestoreOptions): Promise<number> {
-  const api = onlyCluster(context)
+  const api = onlyCluster(context, NAME_A_CLUSTER)
   const saved = await readDocument(context.io, file, 'json', BACKUP_BYTES_MAX)
   return await forEach(context, Object.keys(saved), async name => {
     const body = objectOf(objectOf(saved as Json, name), 'description')
@@ -76,7 +77,7 @@ const CLEANUP_AGE_MS = 7 * 86_400_000
 
 /** `waiter token-syncer cleanup-tokens`: purges tokens that were deleted long ago. */
 export async function cleanupTokens(context: CommandContext, options: CleanupOptions): Promise<number> {
-  const api = onlyCluster(context)
+  const api = onlyCluster(context, NAME_A_CLUSTER)
   const beforeMs = options.before === undefined ? Date.now() - CLEANUP_AGE_MS : Date.parse(options.before)
   if (Number.isNaN(beforeMs)) throw cliError('usage', `--before takes a time such as 2026-01-31T00:00:00Z`)
   const entries = await api.listTokens({ include: ['deleted', 'metadata'] })
@@ -101,7 +102,7 @@ export interface SanitizeOptions {
 
 /** `waiter token-syncer sanitize-tokens`: rewrites tokens unchanged, so that they are stored in the current format. */
 export async function sanitizeTokens(context: CommandContext, options: SanitizeOptions): Promise<number> {
-  const api = onlyCluster(context)
+  const api = onlyCluster(context, NAME_A_CLUSTER)
   const pattern = compilePattern(options.regex ?? '.*')
   if (!pattern.ok) throw cliError('usage', `--regex: not a supported pattern: it ${pattern.error}`)
   const names = (await api.listTokens({ include: ['metadata'] })).map(entry => textOf(entry, 'token'))
@@ -158,13 +159,6 @@ async function forEach(
     }
   }
   return hasFailed ? EXIT.failed : EXIT.ok
-}
-
-function onlyCluster({ apis }: CommandContext): WaiterApi {
-  const [api, ...others] = apis
-  if (api === undefined || others.length > 0)
-    throw cliError('usage', 'say which cluster, by URL or with --cluster NAME')
-  return api
 }
 
 function timeOf(body: Json): number {

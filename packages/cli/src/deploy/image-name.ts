@@ -1,4 +1,3 @@
-import { deriveTokenName } from '@waiter/buildpack'
 import { cliError } from '../errors.ts'
 
 /** The parts of an image's reference from which `waiter deploy` names a token and a version. */
@@ -24,10 +23,6 @@ export function parseImageName(reference: string): ImageName {
     'usage',
     '--image takes [REGISTRY/]NAME[:TAG][@sha256:DIGEST], with NAME in lower case and without https://. For example: --image nginx:stable',
   )
-}
-
-export function tokenNameOf({ name }: ImageName): string {
-  return deriveTokenName(name)
 }
 
 /**

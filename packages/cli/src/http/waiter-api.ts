@@ -249,11 +249,6 @@ export class WaiterApi {
     return await this.#object({ method: 'GET', path: '/cluster/platforms' })
   }
 
-  /** @param take receives the snapshot file in chunks */
-  async takeSnapshot(take: (piece: Buffer) => Promise<void>): Promise<void> {
-    await this.#expect({ method: 'GET', path: '/cluster/snapshot', readTimeoutMs: SNAPSHOT_MS, download: take })
-  }
-
   async restoreSnapshot(file: NonNullable<ApiRequest['upload']>, force: boolean, token?: string): Promise<Json> {
     return await this.#object({
       method: 'POST',
@@ -385,7 +380,7 @@ export interface WrittenToken extends Pick<StoredToken, 'clusterUrl'> {
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 
-function query(parameters: Query): string {
+export function query(parameters: Query): string {
   const search = new URLSearchParams()
   for (const [name, value] of Object.entries(parameters))
     for (const one of value === undefined ? [] : typeof value === 'string' ? [value] : value) search.append(name, one)

@@ -18,7 +18,7 @@ import type {
 } from '@waiter/status'
 import { cliError, ERRORS } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
-import type { WaiterApi } from '../http/waiter-api.ts'
+import { query, type WaiterApi } from '../http/waiter-api.ts'
 
 export type ShownRow = StatusRow & {
   readonly url: string | null
@@ -160,18 +160,15 @@ const PASSING_STATUSES = [502, 503, 504]
 export async function ask<Call extends keyof Answers>(
   api: WaiterApi,
   call: Call,
-  query: Readonly<Record<string, string | undefined>>,
+  parameters: Readonly<Record<string, string | undefined>>,
   json?: object,
   ifMatch?: string,
 ): Promise<Answers[Call]> {
   const [method, path] = call.split(' ') as ['GET' | 'POST' | 'PUT' | 'DELETE', string]
-  const search = new URLSearchParams(
-    Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined),
-  )
   const limit = SLOW_CALLS.includes(call) ? { readTimeoutMs: SLOW_CALL_MS } : {}
   const headers = { ...(json && { 'content-type': 'application/json' }), ...(ifMatch && { 'if-match': ifMatch }) }
   const body = json && { body: JSON.stringify(json) }
-  const request = { method, path: `${path}?${search}`, headers, ...limit, ...body }
+  const request = { method, path: `${path}?${query(parameters)}`, headers, ...limit, ...body }
   return (await api.call(request).catch(explainUnknownCall(api, path))) as Answers[Call]
 }
 

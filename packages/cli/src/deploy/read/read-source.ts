@@ -15,7 +15,7 @@ import { explainUnknownCall } from '../../status/status-api.ts'
 import type { DeployOptions, FolderSource, Source } from '../deployment.ts'
 import { readGitCommit } from '../folder/git-commit.ts'
 import type { ReadProject } from '../folder/read-project.ts'
-import { parseImageName, tokenNameOf } from '../image-name.ts'
+import { parseImageName } from '../image-name.ts'
 import type { TaggedCode } from '../keys/rule.ts'
 import { type Report, reportPlan } from '../report.ts'
 import type { Target } from '../target.ts'
@@ -47,7 +47,7 @@ export async function readSource(
     throw cliError('usage', `--image takes no folder. To name the token, write --name ${folder}.`)
   const parsed = parseImageName(image)
   const flagKeys = readFlagKeys(options)
-  const token = name ?? tokenNameOf(parsed)
+  const token = name ?? deriveTokenName(parsed.name)
   Object.assign(report, { token, image })
   return { kind: 'image', token, image, fileKeys: {}, flagKeys }
 }
