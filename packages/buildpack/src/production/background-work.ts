@@ -32,7 +32,7 @@ export const BACKGROUND_NEEDS: readonly Need[] = [
   { name: 'Spring', cmd: /\bjava /, code: /@Async\b/, work: 'detached' },
 ]
 
-export interface KeptWork {
+export interface ChosenDefaults {
   readonly defaults?: JsonObject
   readonly notes: readonly string[]
 }
@@ -42,7 +42,7 @@ export interface KeptWork {
  *
  * @param isSingle true if requests wait while an instance stops
  */
-export function keepWork(needs: readonly Need[], keys: JsonObject, isSingle: boolean): KeptWork {
+export function keepWork(needs: readonly Need[], keys: JsonObject, isSingle: boolean): ChosenDefaults {
   const staysOn = keys['always-on'] === true || keys['idle-timeout-mins'] === 0
   const unasked = needs.find(({ work }) => work === 'unasked')
   if (unasked !== undefined && !staysOn && (keys['always-on'] ?? keys['schedule']) === undefined)
@@ -58,7 +58,7 @@ export function keepWork(needs: readonly Need[], keys: JsonObject, isSingle: boo
   }
 }
 
-function keepRunning({ name }: Need, keys: JsonObject): KeptWork {
+function keepRunning({ name }: Need, keys: JsonObject): ChosenDefaults {
   const reason = `${name} runs jobs only while an instance runs`
   if (keys['run-as-user'] === '*')
     throw refusal(

@@ -5,7 +5,7 @@ import { isKeepable, KEPT_PATHS_MAX, liesIn } from '@waiter/services/data'
 import { APP_FILE } from '../app-file.ts'
 import { listEmptyDirectories } from '../kinds/php/php.ts'
 import { findDjangoDirectory } from '../kinds/python/django.ts'
-import type { Application } from './need.ts'
+import type { Application, IsSet } from './need.ts'
 import { evaluateAfter, ROOT } from './path-expression.ts'
 import { findByUrl, guessDatabase } from './sqlite.ts'
 import { findWorkingDirectory } from './working-directory.ts'
@@ -28,11 +28,7 @@ const CODE = /\.(?:py|[cm]?[jt]sx?|php|rb|html|ejs|css)$/
 
 type Evaluate = (pattern: RegExp) => readonly string[]
 
-export function adviseKeep(
-  application: Application,
-  keys: JsonObject,
-  isSet: (name: string) => boolean,
-): string | undefined {
+export function adviseKeep(application: Application, keys: JsonObject, isSet: IsSet): string | undefined {
   // A later deployment with this key looks at the files that the application has really written.
   if (keys['auto-keep'] === true && keys['release'] !== undefined && application.cmd !== '') return undefined
   const kept = [keys['keep'] ?? []].flat().map(String)
@@ -54,11 +50,7 @@ export function adviseKeep(
  * Lists an SQLite database and the uploads that go with it. An uploaded file may be one that the application only reads,
  * and that the next release replaces, so an uploaded database counts only if a release step migrates it.
  */
-export function listSurePaths(
-  application: Application,
-  keys: JsonObject,
-  isSet: (name: string) => boolean,
-): readonly string[] {
+export function listSurePaths(application: Application, keys: JsonObject, isSet: IsSet): readonly string[] {
   const { databases = [], uploads = [] } = findData(application, keys, isSet)
   const isNew = (one: string): boolean =>
     !application.paths.some(path => liesIn(path, one) && !posix.basename(path).startsWith('.'))
@@ -73,11 +65,7 @@ export function listSurePaths(
 }
 
 /** Lists the SQLite databases that the code names. */
-export function listDatabases(
-  application: Application,
-  keys: JsonObject,
-  isSet: (name: string) => boolean,
-): readonly string[] {
+export function listDatabases(application: Application, keys: JsonObject, isSet: IsSet): readonly string[] {
   return keys['auto-keep'] === true ? (findData(application, keys, isSet).databases ?? []) : []
 }
 
@@ -88,7 +76,7 @@ export function listUploadDirectories(application: Application, { env = {} }: Js
 function findData(
   application: Application,
   keys: JsonObject,
-  isSet: (name: string) => boolean,
+  isSet: IsSet,
 ): { readonly [kind in 'databases' | 'written' | 'uploads']?: readonly string[] } {
   const { packages, search } = application
   const kept = [keys['keep'] ?? []].flat().map(String)

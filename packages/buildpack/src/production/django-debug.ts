@@ -1,6 +1,6 @@
 // With DEBUG, Django's error pages show the code, the settings and the values of variables.
 import { findDjangoDirectory, findDjangoModule } from '../kinds/python/django.ts'
-import type { Application, Deployment, Exposure } from './need.ts'
+import type { Application, Deployment, Exposure, IsSet } from './need.ts'
 
 const MODULE_VARIABLE = 'DJANGO_SETTINGS_MODULE'
 const NAMED_MODULE = /DJANGO_SETTINGS_MODULE["'\]]*[\s,=]+["']?([\w.]+)/
@@ -16,11 +16,7 @@ const ON_BY_DEFAULT = [
 /** Every instance has these variables. */
 const WAITERS_VARIABLE = /^(?:WAITER_|PORT\d*$)/
 
-export function listDebugPages(
-  application: Application,
-  { keys }: Deployment,
-  isSet: (variable: string) => boolean,
-): readonly Exposure[] {
+export function listDebugPages(application: Application, { keys }: Deployment, isSet: IsSet): readonly Exposure[] {
   const { cmd, read } = application
   const start = `${cmd}\n${read('Dockerfile')}`
   const chosen = (keys['env'] as Record<string, unknown> | undefined)?.[MODULE_VARIABLE]

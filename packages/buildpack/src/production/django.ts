@@ -3,7 +3,7 @@ import { APP_FILE } from '../app-file.ts'
 import { findDjangoDirectory, findDjangoModule, renderWrapper } from '../kinds/python/django.ts'
 import { HOST } from '../providers/provider.ts'
 import { listDebugPages } from './django-debug.ts'
-import { type Application, type Deployment, exportDefault, type Need } from './need.ts'
+import { type Application, type Deployment, exportDefault, type IsSet, type Need } from './need.ts'
 
 const MANAGE = /^(?:[\w-]+\/)?manage\.py$/
 const OWN_COMMAND = /\bgunicorn --pythonpath .* --threads 8 waiter_django$/
@@ -120,11 +120,7 @@ function renderChannels(application: Application): string {
 }
 
 /** The user's own command does not load the module that adds the token's names. */
-function adviseHosts(
-  { cmd, search }: Application,
-  deployment: Deployment,
-  isSet: (variable: string) => boolean,
-): string | undefined {
+function adviseHosts({ cmd, search }: Application, deployment: Deployment, isSet: IsSet): string | undefined {
   const [host = ''] = listHosts(deployment)
   const found = search(/^\s*ALLOWED_HOSTS\s*=\s*(\[[^\]]*\]|.*)/m)
   const allows = new RegExp(

@@ -8,13 +8,13 @@ import { refusal } from '../errors.ts'
 import { type Plan, RELEASE_CMD } from '../plan.ts'
 import type { Source } from '../providers/provider.ts'
 import { openApplication } from './application.ts'
-import { BACKGROUND_NEEDS, keepWork } from './background-work.ts'
+import { BACKGROUND_NEEDS, type ChosenDefaults, keepWork } from './background-work.ts'
 import { adviseKeep } from './data-paths.ts'
 import { DJANGO_NEEDS } from './django.ts'
 import { FRAMEWORK_NEEDS } from './frameworks.ts'
 import { GUNICORN_NEED } from './gunicorn.ts'
 import { hashMigrations } from './migrations.ts'
-import { type Application, type Deployment, type Edit, type Exposure, isDomain, type Need } from './need.ts'
+import { type Application, type Deployment, type Edit, type Exposure, type IsSet, isDomain, type Need } from './need.ts'
 import { PUMA_NEED } from './puma.ts'
 import { mayRun } from './running-code.ts'
 import { SESSION_NEEDS } from './sessions.ts'
@@ -62,25 +62,33 @@ export interface MetNeeds {
   readonly exposures: readonly Exposure[]
 }
 
+/** An application with its deployment, and the entries of the tables that apply to it. */
+interface Examined {
+  readonly application: Application
+  readonly deployment: Deployment
+  readonly circumstances: Circumstances
+  readonly needs: readonly Need[]
+  readonly isSet: IsSet
+}
+
 /** @throws WaiterError with the remedies, if a part of the application would certainly not work */
 export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstances): MetNeeds {
   if ('static' in plan.start) return { plan, notes: [], exposures: [] }
   const application = openApplication(source, 'cmd' in plan.start ? plan.start.cmd : '', plan.provider)
-  const deployment = describeDeployment(circumstances, plan.defaults)
-  const variables = listVariables(deployment, circumstances)
-  const needs = findNeeds(application, variables, deployment.keys)
-  refuseFaults(needs, application, deployment, circumstances)
+  const examined = examine(application, circumstances, plan.defaults)
+  const { deployment, needs, isSet } = examined
+  refuseFaults(examined)
   const edits = needs.flatMap(({ edit }) =>
     edit && 'cmd' in plan.start && !plan.start.cmd.includes(edit.mark) ? edit : [],
   )
-  const added = edits.filter(({ mark }) => !variables.includes(mark.replaceAll(/\W/g, ''))).map(({ name }) => name)
+  const added = edits.filter(({ mark }) => !isSet(mark.replaceAll(/\W/g, ''))).map(({ name }) => name)
   const common = keepCommonState(needs, deployment.keys, circumstances.stored)
   const sessions = keepSessions(needs, { ...deployment.keys, ...common.defaults }, circumstances.stored)
   const withSessions = { ...deployment.keys, ...common.defaults, ...sessions.defaults }
   const work = keepWork(needs, withSessions, isSingle(withSessions))
   const step = (RELEASE_CMD in plan.start && plan.start[RELEASE_CMD]) || deployment.keys[RELEASE_CMD]
   const unseen = findEndOfGuess(needs, circumstances)
-  const { findings, exposures } = findExposures(needs, application, deployment, circumstances)
+  const { findings, exposures } = findExposures(examined)
   return {
     plan: {
       ...applyEdits(plan, edits, deployment, application),
@@ -97,25 +105,28 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
       ...sessions.notes,
       ...work.notes,
       ...(unseen ? [`With ${unseen.name}, affinity now binds every client from its first request.`] : []),
-      ...advise(needs, application, deployment, circumstances),
+      ...advise(needs, examined),
     ],
-    dataNote: advise([KEEP_NEED], application, deployment, circumstances)[0],
+    dataNote: advise([KEEP_NEED], examined)[0],
     exposures,
   }
 }
 
 /** Returns what a folder without a plan will need besides the lines that Waiter has printed for it. */
 export function adviseAhead(source: Source, lines: string, circumstances: Circumstances): readonly string[] {
-  const application = openApplication(source, lines)
-  const deployment = describeDeployment(circumstances, {})
-  const needs = findNeeds(application, listVariables(deployment, circumstances), deployment.keys)
-  return [
-    ...findExposures(needs, application, deployment, circumstances).exposures.map(({ text }) => text),
-    ...advise(needs, application, deployment, circumstances),
-  ]
+  const examined = examine(openApplication(source, lines), circumstances, {})
+  return [...findExposures(examined).exposures.map(({ text }) => text), ...advise(examined.needs, examined)]
 }
 
-function findNeeds(application: Application, variables: readonly string[], keys: JsonObject): readonly Need[] {
+function examine(application: Application, circumstances: Circumstances, defaults: JsonObject): Examined {
+  const deployment = describeDeployment(circumstances, defaults)
+  const { env } = deployment.keys
+  const variables = [...circumstances.secrets, ...Object.keys(isMap(env) ? env : {})]
+  const isSet: IsSet = name => variables.includes(name)
+  return { application, deployment, circumstances, needs: findNeeds(application, isSet, deployment.keys), isSet }
+}
+
+function findNeeds(application: Application, isSet: IsSet, keys: JsonObject): readonly Need[] {
   const { packages, paths, cmd, search } = application
   return NEEDS.flatMap(need => {
     const name = need.package === undefined ? '' : packages.find(one => need.package?.test(one))
@@ -127,7 +138,7 @@ function findNeeds(application: Application, variables: readonly string[], keys:
       (need.code === undefined || search(need.code) !== undefined) &&
       (need.code === undefined || need.work !== 'unasked' || mayRun(application, need.code)) &&
       (need.unlessCode === undefined || search(need.unlessCode) === undefined) &&
-      (need.when?.(application, variable => variables.includes(variable), keys) ?? true)
+      (need.when?.(application, isSet, keys) ?? true)
     return applies ? { name, ...need } : []
   })
 }
@@ -176,12 +187,7 @@ function isSingle(keys: JsonObject): boolean {
   return (keys['single-instance'] ?? hasData) === true || keys['max-instances'] === 1
 }
 
-interface KeptSessions {
-  readonly defaults?: JsonObject
-  readonly notes: readonly string[]
-}
-
-function keepSessions(needs: readonly Need[], keys: JsonObject, stored: JsonObject): KeptSessions {
+function keepSessions(needs: readonly Need[], keys: JsonObject, stored: JsonObject): ChosenDefaults {
   const { name, sessions } = needs.find(need => need.sessions !== undefined) ?? {}
   if (sessions === undefined || keys['affinity'] !== undefined) return { notes: [] }
   const { affinity, idleSecs } = sessions
@@ -223,7 +229,7 @@ function findEndOfGuess(needs: readonly Need[], { stored }: Circumstances): Need
 }
 
 /** Limits a token to one instance if its clients must all see the same memory, unless its owner has chosen a number. */
-function keepCommonState(needs: readonly Need[], keys: JsonObject, stored: JsonObject): KeptSessions {
+function keepCommonState(needs: readonly Need[], keys: JsonObject, stored: JsonObject): ChosenDefaults {
   // Sessions of a second kind would be split too, because a token has only one `affinity`.
   const affinity = needs.find(({ sessions }) => sessions)?.sessions?.affinity
   const need = needs.find(({ commonState, sessions }) => commonState ?? (sessions && sessions.affinity !== affinity))
@@ -247,34 +253,19 @@ function keepCommonState(needs: readonly Need[], keys: JsonObject, stored: JsonO
   }
 }
 
-function listVariables({ keys: { env } }: Deployment, { secrets }: Circumstances): readonly string[] {
-  return [...secrets, ...Object.keys(isMap(env) ? env : {})]
-}
-
-function advise(
-  needs: readonly Need[],
-  application: Application,
-  deployment: Deployment,
-  circumstances: Circumstances,
-): readonly string[] {
-  const variables = listVariables(deployment, circumstances)
-  const isSet = (name: string): boolean => variables.includes(name)
+function advise(needs: readonly Need[], examined: Examined): readonly string[] {
+  const { application, deployment, circumstances, isSet } = examined
   return needs
     .filter(({ fault }) => fault === undefined || !circumstances.skipChecks?.includes(fault.name))
     .flatMap(need => need.advise?.(application, deployment, isSet) ?? [])
     .map(note => note.replaceAll('<token>', () => quoteWord(circumstances.token)))
 }
 
-function refuseFaults(
-  needs: readonly Need[],
-  application: Application,
-  deployment: Deployment,
-  circumstances: Circumstances,
-): void {
-  const variables = listVariables(deployment, circumstances)
+function refuseFaults(examined: Examined): void {
+  const { application, deployment, circumstances, needs, isSet } = examined
   const faults = needs.flatMap(need => {
-    const [text] = need.fault === undefined ? [] : advise([need], application, deployment, circumstances)
-    const isFault = text !== undefined && need.fault!.isCertain(application, deployment, one => variables.includes(one))
+    const [text] = need.fault === undefined ? [] : advise([need], examined)
+    const isFault = text !== undefined && need.fault!.isCertain(application, deployment, isSet)
     return isFault ? { name: need.fault!.name, text } : []
   })
   if (faults.length === 0) return
@@ -289,12 +280,8 @@ function refuseFaults(
 }
 
 /** `findings` also has those that a variable mends at present, because a later write may remove it. */
-function findExposures(
-  needs: readonly Need[],
-  application: Application,
-  deployment: Deployment,
-  circumstances: Circumstances,
-): Pick<MetNeeds, 'exposures'> & Required<Pick<Plan, 'findings'>> {
+function findExposures(examined: Examined): Pick<MetNeeds, 'exposures'> & Required<Pick<Plan, 'findings'>> {
+  const { application, deployment, circumstances, needs } = examined
   const { token, secrets, skipChecks = [] } = circumstances
   const { env } = deployment.keys
   // Code such as `process.env.KEY || 'dev'` takes an empty variable for a missing one.

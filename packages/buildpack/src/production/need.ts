@@ -31,6 +31,9 @@ export interface Deployment {
   readonly isHttps: boolean
 }
 
+/** Returns true if the token has a variable or a secret of this name. */
+export type IsSet = (variable: string) => boolean
+
 /** A change to the server's command. */
 export interface Edit {
   /** How messages call it. */
@@ -66,7 +69,7 @@ export interface Exposure {
 interface Fault {
   /** How `skip-checks` calls it. */
   readonly name: string
-  isCertain(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): boolean
+  isCertain(application: Application, deployment: Deployment, isSet: IsSet): boolean
 }
 
 /** An entry of a table. It applies if all of its conditions hold. */
@@ -79,7 +82,7 @@ export interface Need {
   readonly cmd?: RegExp
   readonly code?: RegExp
   readonly unlessCode?: RegExp
-  when?(application: Application, isSet: (variable: string) => boolean, keys: JsonObject): boolean
+  when?(application: Application, isSet: IsSet, keys: JsonObject): boolean
 
   readonly edit?: Edit
   /** Set if only one instance knows a session. */
@@ -93,9 +96,9 @@ export interface Need {
   readonly work?: 'unasked' | 'awaited' | 'detached'
   /** Returns the variables that must hold a random key. Of the names in an inner list, one is enough. */
   secrets?(application: Application): readonly (readonly string[])[]
-  exposes?(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): readonly Exposure[]
+  exposes?(application: Application, deployment: Deployment, isSet: IsSet): readonly Exposure[]
   /** Returns the lines that the user must write, if no default can help. */
-  advise?(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): string | undefined
+  advise?(application: Application, deployment: Deployment, isSet: IsSet): string | undefined
   readonly fault?: Fault
 }
 
