@@ -12,7 +12,7 @@ import {
   type YAMLMap,
 } from 'yaml'
 import { parseMemory } from './parse-memory.ts'
-import type { DocumentProblem, Place } from './token-document.ts'
+import type { DocumentProblem, TokenDocument } from './token-document.ts'
 import { ALIASES_MAX, resolveBooleans, YAML_OPTIONS } from './yaml-dialect.ts'
 
 /** A file that a user wrote. */
@@ -23,12 +23,8 @@ export interface DocumentFile {
 }
 
 /** A parsed map, with the source positions of its keys. */
-export interface WrittenMap {
+export interface WrittenMap extends Pick<TokenDocument, 'placeOf' | 'sourceOf'> {
   readonly value: JsonObject
-  /** Returns the position of a key or of its nearest parent. An empty path means the map itself. */
-  placeOf(path: readonly string[]): Place
-  /** Returns a value's source text, for an error message that shows how to quote it. */
-  sourceOf(path: readonly string[]): string | undefined
 }
 
 /**

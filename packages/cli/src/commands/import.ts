@@ -23,10 +23,7 @@ import { listGeneralRemarks } from '../knative/general-remarks.ts'
 import { renderData } from '../output/format.ts'
 
 /** An object from an imported file: either a whole YAML document, or one item of a Kubernetes `List`. */
-interface Found {
-  readonly value: JsonObject
-  readonly placeOf: (path: readonly string[]) => Place
-}
+type Found = Pick<WrittenMap, 'value' | 'placeOf'>
 
 export interface ImportOptions extends ConvertOptions {
   /** Without this, nothing is printed on standard output if any behaviour would be lost. */

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
-import { type Json, listOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { type FileAddress, type Json, listOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { lastLines } from '../output/last-lines.ts'
 
 export interface FileOptions {
@@ -21,10 +21,7 @@ interface Followed {
   offset: number
 }
 
-export interface Instance {
-  readonly serviceId: string
-  readonly instanceId: string
-  readonly host: string
+export interface Instance extends Omit<FileAddress, 'file'> {
   readonly isEnded: boolean
 }
 

@@ -1,12 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { namespaceOfUser } from '@waiter/services'
-import type { Json } from '../http/waiter-api.ts'
+import type { Json, StoredToken } from '../http/waiter-api.ts'
 
 /** One cluster's copy of a token, which may be deleted. `body` includes the metadata. */
-export interface Copy {
-  readonly etag: string
-  readonly body: Json
-}
+export type Copy = Pick<StoredToken, 'etag' | 'body'>
 
 /** The result of reading a token from one cluster. */
 export type Reading =

@@ -1,6 +1,6 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { CapacityFinding, ServiceDescription, SourceToken, Symptom } from '@waiter/services'
-import type { RecentTraffic, TroubleFacts } from '../diagnosis/facts.ts'
+import type { ServiceCondition, TroubleFacts } from '../diagnosis/facts.ts'
 import type {
   ExplainedColdStart,
   ExplainedDecision,
@@ -23,8 +23,7 @@ export interface StandbyStatus {
 }
 
 /** The status of a service that is running or has stopped recently. */
-export interface ServiceStatus {
-  readonly id: ServiceId
+export interface ServiceStatus extends Omit<ServiceCondition, 'facts'> {
   readonly version: string
   readonly user: string
   /** The token versions that resolved to this service. */
@@ -51,11 +50,6 @@ export interface ServiceStatus {
   readonly awaitsJob?: true | undefined
   /** True if instances fail to start. False if the platform does not even try to start them. */
   readonly isCrashing: boolean
-  readonly healthy: number
-  readonly wanted: number
-  readonly running: number
-  readonly waiting: number
-  readonly recent: RecentTraffic | null
   /** The time of the last request, or 0 if there was none. */
   readonly lastRequestMs: Millis
   readonly standby?: StandbyStatus | undefined
