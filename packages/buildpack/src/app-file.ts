@@ -1,11 +1,11 @@
 import { posix } from 'node:path'
 import { printable } from '@waiter/base'
-import type { JsonObject } from '@waiter/documents'
 import {
   checkDocument,
   type DocumentFile,
   type DocumentProblem,
   explainName,
+  type JsonObject,
   readMaps,
   renderPlace,
   renderYaml,

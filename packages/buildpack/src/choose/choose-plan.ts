@@ -1,7 +1,6 @@
 // A plan depends only on the folder. The token's past can stop a deployment, but never changes the plan.
 import { WaiterError } from '@waiter/base'
-import type { JsonObject } from '@waiter/documents'
-import { isNewToken } from '@waiter/documents'
+import { isNewToken, type JsonObject } from '@waiter/documents'
 import { APP_FILE } from '../app-file.ts'
 import { folderError } from '../errors.ts'
 import { findOtherLanguage } from '../kinds/kinds.ts'

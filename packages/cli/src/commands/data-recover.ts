@@ -2,8 +2,7 @@ import { open, rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { isAnsweredBy, NEWEST_COPY, NO_COPY } from '@waiter/applications'
 import { countOf, formatBytes, printable, quoteWord } from '@waiter/base'
-import type { JsonObject } from '@waiter/documents'
-import { withoutSystemKeys } from '@waiter/documents'
+import { type JsonObject, withoutSystemKeys } from '@waiter/documents'
 import {
   type AsideRow,
   findWishForInstances,

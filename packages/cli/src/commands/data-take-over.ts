@@ -1,6 +1,5 @@
 import { printable, quoteWord } from '@waiter/base'
-import type { JsonObject } from '@waiter/documents'
-import { withoutSystemKeys } from '@waiter/documents'
+import { type JsonObject, withoutSystemKeys } from '@waiter/documents'
 import { liesIn } from '@waiter/services/data'
 import { type CommandContext, onlyCluster } from '../context.ts'
 import { keepOf, withFoundPaths } from '../deploy/keys/kept-paths.ts'

@@ -1,5 +1,4 @@
-import type { JsonValue } from '@waiter/documents'
-import { parseMemory } from '@waiter/documents'
+import { type JsonValue, parseMemory } from '@waiter/documents'
 import { findTokenKeyProblems } from '@waiter/services'
 import { cliError } from '../errors.ts'
 import { isNo, isYes } from '../yes-or-no.ts'

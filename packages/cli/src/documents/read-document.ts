@@ -1,6 +1,5 @@
 import { withSyntaxHint } from '@waiter/base'
-import type { DocumentFile } from '@waiter/documents'
-import { isMap, type JsonObject, type JsonValue } from '@waiter/documents'
+import { type DocumentFile, isMap, type JsonObject, type JsonValue } from '@waiter/documents'
 import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { parseJsonText } from './json-text.ts'

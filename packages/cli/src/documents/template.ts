@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { DocumentFile } from '@waiter/documents'
-import { isMap, type JsonObject, type JsonValue } from '@waiter/documents'
+import { type DocumentFile, isMap, type JsonObject, type JsonValue } from '@waiter/documents'
 import { cliError } from '../errors.ts'
 import { type ReadScalar, typeParameter } from './parameter-types.ts'
 import { type DocumentFormat, parseMap } from './read-document.ts'

@@ -1,5 +1,4 @@
-import type { JsonObject } from '@waiter/services'
-import { parseQuantity } from '@waiter/services'
+import { type JsonObject, parseQuantity } from '@waiter/services'
 import { type ConvertedEnv, convertEnv, noteKnativeReferences } from './convert-env.ts'
 import type { Fields } from './fields.ts'
 

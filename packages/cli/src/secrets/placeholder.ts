@@ -1,6 +1,5 @@
 // Secrets belong to a token. Before the first deployment, a token that has only its user holds them.
-import type { JsonObject } from '@waiter/documents'
-import { withoutSystemKeys } from '@waiter/documents'
+import { type JsonObject, withoutSystemKeys } from '@waiter/documents'
 
 export function composePlaceholder(user: string): JsonObject {
   return { owner: user, 'run-as-user': user }
