@@ -152,18 +152,9 @@ function findWorkload({ context, containers }: Adopter, stored: StoredInstance, 
   if (container !== undefined) return containers?.adopt(container, record, definition, sandbox) ?? null
   if (pid === null || startTicks === null || !isAlive(pid, startTicks)) return null
   context.ports.adopt([record.port, ...record.extraPorts])
-  const memMb = definition.effective.mem
-  if (stored.cgroup !== undefined) Cgroup.restoreLimit(stored.cgroup, Math.ceil(memMb * 2 ** 20))
+  if (stored.cgroup !== undefined) Cgroup.restoreLimit(stored.cgroup, Math.ceil(definition.effective.mem * 2 ** 20))
   const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
-  return new ProcessWorkload(context, {
-    pid,
-    startTicks,
-    sandbox,
-    child: null,
-    cgroup,
-    memMb,
-    fixed: fixedPortOf(definition),
-  })
+  return new ProcessWorkload(context, { pid, startTicks, sandbox, child: null, cgroup, definition })
 }
 
 function recordEnded({ context, containers }: Adopter, service: ServiceState, stored: StoredInstance): void {

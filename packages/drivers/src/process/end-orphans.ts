@@ -89,13 +89,7 @@ async function endTrees(context: InstanceContext, trees: readonly ProcessTree[])
     'killing orphaned processes that belong to no running instance',
   )
   const giveUpAtMs = performance.now() + ORPHANS_MS_MAX
-  const deps = {
-    findMembers: members.of,
-    clock,
-    log,
-    exited: new Promise(() => undefined),
-    isClosed: () => performance.now() > giveUpAtMs,
-  }
+  const deps = { findMembers: members.of, clock, log, isClosed: () => performance.now() > giveUpAtMs }
   const results = await Promise.all(trees.map(tree => stopTree(tree, STOP_GRACE_MS_MIN, deps)))
   if (results.includes(false)) log.error({}, 'some orphaned processes survived SIGKILL')
 }

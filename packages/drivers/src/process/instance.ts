@@ -431,15 +431,9 @@ export class Instance {
     // Another scheduler owns the instance now, and its state is newer.
     if (this.#context.isClosed()) return
     const { setup, record } = this
+    const { files, bootId } = this.#context
     try {
-      this.#context.files.writeInstance({
-        format: 1,
-        bootId: this.#context.bootId,
-        ...this.workload.stored,
-        hasEnded,
-        definition: setup.definition,
-        record,
-      })
+      files.writeInstance({ bootId, ...this.workload.stored, hasEnded, definition: setup.definition, record })
     } catch (cause) {
       // The instance keeps running. After a crash, Waiter would only read a slightly older state file.
       this.#context.log.error(

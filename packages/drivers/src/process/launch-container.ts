@@ -29,14 +29,7 @@ export async function launchContainer(launch: Launch, containers: ContainerRunti
     const workload = reservation.create({ instanceId, sandbox })
     const plain = createLaunchRecord(launch, allocation)
     const record = { ...plain, extra: { ...plain.extra, 'container/name': workload.stored.container?.name ?? null } }
-    context.files.writeInstance({
-      format: 1,
-      bootId: context.bootId,
-      ...workload.stored,
-      hasEnded: false,
-      definition,
-      record,
-    })
+    context.files.writeInstance({ bootId: context.bootId, ...workload.stored, hasEnded: false, definition, record })
     const { findChangedData } = launch.additions
     return new Instance(context, { definition, record, sandbox, workload, streak, findChangedData })
   } catch (cause) {

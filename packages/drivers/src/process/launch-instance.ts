@@ -7,7 +7,7 @@ import { openRelay } from '../links/host-relay.ts'
 import type { UserIdentity } from './accounts.ts'
 import type { Cgroup } from './cgroup.ts'
 import { endLaunch } from './end-orphans.ts'
-import { fixedPortOf, reservePorts } from './fixed-port.ts'
+import { reservePorts } from './fixed-port.ts'
 import { Instance, type InstanceContext } from './instance.ts'
 import type { ShellStart } from './instance-shell.ts'
 import { computeEnvironment, type InstanceAllocation, type ResolvedProcessOptions } from './process-options.ts'
@@ -117,7 +117,7 @@ async function spawnInstance(
   const serviceCgroups = provideServiceCgroups(launch, identity)
   const cgroup = createCgroup(launch, allocation, identity, serviceCgroups[0])
   const place = cgroup === null ? {} : { cgroup: cgroup.path }
-  const stored = { format: 1, bootId: context.bootId, definition, hasEnded: false, ...place } as const
+  const stored = { bootId: context.bootId, definition, hasEnded: false, ...place }
   context.files.writeInstance({ ...stored, pid: null, startTicks: null, record: before })
   const spawnedAtMs = launch.options.clock.wallMs()
   const child = await startShell(launch, allocation, { identity, cgroup, serviceCgroups })
@@ -128,16 +128,7 @@ async function spawnInstance(
     extra: { ...before.extra, 'shell-scheduler/pid': pid, 'spawned-at-ms': spawnedAtMs },
   }
   const sandbox = allocation.directory
-  const memMb = definition.effective.mem
-  const workload = new ProcessWorkload(context, {
-    pid,
-    startTicks,
-    sandbox,
-    child,
-    cgroup,
-    memMb,
-    fixed: fixedPortOf(definition),
-  })
+  const workload = new ProcessWorkload(context, { pid, startTicks, sandbox, child, cgroup, definition })
   const { findChangedData } = launch.additions
   const instance = new Instance(context, { definition, record, sandbox, workload, streak, findChangedData })
   try {

@@ -39,12 +39,11 @@ export function findMembers(
   trees: Iterable<ProcessTree>,
   readWorkplace: ReadWorkplace = () => null,
 ): Map<ProcessTree, readonly ProcessEntry[]> {
-  const index = { ...indexTrees(snapshot, trees), readWorkplace }
-  const ownerByPid = new Map<number, ProcessTree | null>()
+  const index = indexTrees(snapshot, trees, readWorkplace)
   const members = new Map<ProcessTree, ProcessEntry[]>()
   for (const tree of index.trees) members.set(tree, [])
   for (const entry of snapshot.values()) {
-    const owner = findOwner(snapshot, index, ownerByPid, entry)
+    const owner = findOwner(index, entry)
     if (owner !== null && !entry.isZombie) members.get(owner)?.push(entry)
   }
   for (const [tree, entries] of members) tree.known = new Set(entries.map(processKey))
@@ -52,6 +51,7 @@ export function findMembers(
 }
 
 interface TreeIndex {
+  readonly snapshot: ProcessSnapshot
   readonly trees: readonly ProcessTree[]
   /**
    * The pids that become the parent of an orphaned process: init, and any per-user systemd among Waiter's ancestors.
@@ -63,9 +63,11 @@ interface TreeIndex {
   readonly byKnown: ReadonlyMap<string, ProcessTree>
   readonly bySession: ReadonlyMap<number, ProcessTree>
   readonly bySandbox: ReadonlyMap<string, ProcessTree>
+  /** The owners that have been decided so far. */
+  readonly ownerByPid: Map<number, ProcessTree | null>
 }
 
-function indexTrees(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>): Omit<TreeIndex, 'readWorkplace'> {
+function indexTrees(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>, readWorkplace: ReadWorkplace): TreeIndex {
   const byKnown = new Map<string, ProcessTree>()
   const bySession = new Map<number, ProcessTree>()
   const bySandbox = new Map<string, ProcessTree>()
@@ -79,7 +81,9 @@ function indexTrees(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>): Om
     if (leader === undefined || leader.startTicks === tree.startTicks) bySession.set(tree.pid, tree)
   }
   const firstTicks = Math.min(...all.map(tree => tree.startTicks ?? Number.POSITIVE_INFINITY))
-  return { trees: all, reapers: findReapers(snapshot), firstTicks, byKnown, bySession, bySandbox }
+  const reapers = findReapers(snapshot)
+  const ownerByPid = new Map<number, ProcessTree | null>()
+  return { snapshot, trees: all, reapers, firstTicks, readWorkplace, byKnown, bySession, bySandbox, ownerByPid }
 }
 
 function findReapers(snapshot: ProcessSnapshot): ReadonlySet<number> {
@@ -93,12 +97,8 @@ function findReapers(snapshot: ProcessSnapshot): ReadonlySet<number> {
   return reapers
 }
 
-function findOwner(
-  snapshot: ProcessSnapshot,
-  index: TreeIndex,
-  ownerByPid: Map<number, ProcessTree | null>,
-  entry: ProcessEntry,
-): ProcessTree | null {
+function findOwner(index: TreeIndex, entry: ProcessEntry): ProcessTree | null {
+  const { ownerByPid } = index
   const decided = ownerByPid.get(entry.pid)
   if (decided !== undefined) return decided
   ownerByPid.set(entry.pid, null) // ends cycles, which a snapshot taken over time may show
@@ -108,7 +108,7 @@ function findOwner(
     (entry.sandbox === null ? undefined : index.bySandbox.get(entry.sandbox)) ??
     ownerBySession(index, entry) ??
     ownerByWorkplace(index, entry) ??
-    ownerByParent(snapshot, index, ownerByPid, entry)
+    ownerByParent(index, entry)
   ownerByPid.set(entry.pid, owner)
   return owner
 }
@@ -127,12 +127,7 @@ function ownerByWorkplace(index: TreeIndex, entry: ProcessEntry): ProcessTree | 
   return tree?.startTicks != null && entry.startTicks >= tree.startTicks ? tree : undefined
 }
 
-function ownerByParent(
-  snapshot: ProcessSnapshot,
-  index: TreeIndex,
-  ownerByPid: Map<number, ProcessTree | null>,
-  entry: ProcessEntry,
-): ProcessTree | null {
-  const parent = entry.parentPid > 1 ? snapshot.get(entry.parentPid) : undefined
-  return parent === undefined ? null : findOwner(snapshot, index, ownerByPid, parent)
+function ownerByParent(index: TreeIndex, entry: ProcessEntry): ProcessTree | null {
+  const parent = entry.parentPid > 1 ? index.snapshot.get(entry.parentPid) : undefined
+  return parent === undefined ? null : findOwner(index, parent)
 }

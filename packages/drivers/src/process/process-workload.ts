@@ -1,10 +1,10 @@
 import type { InstanceRecord } from '@waiter/schedulers'
-import type { StartFindings } from '@waiter/services'
+import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import { type Cgroup, readCgroupMemory } from './cgroup.ts'
 import { removeWhenEmpty } from './cgroups.ts'
 import { type CpuActivity, readCpuActivity } from './cpu/cpu-activity.ts'
 import { Niceness } from './cpu/niceness.ts'
-import { type FixedPort, releasePorts } from './fixed-port.ts'
+import { type FixedPort, fixedPortOf, releasePorts } from './fixed-port.ts'
 import { inspectStart } from './inspect-start.ts'
 import type { InstanceContext } from './instance.ts'
 import { findListeningPorts } from './listening-ports.ts'
@@ -29,9 +29,8 @@ export interface ProcessSetup {
   /** Null if an earlier Waiter started the process. */
   readonly child: Child | null
   readonly cgroup: Cgroup | null
-  /** The memory limit of the instance. */
-  readonly memMb: number
-  readonly fixed?: FixedPort | undefined
+  /** Gives the memory limit and the fixed port of the instance. */
+  readonly definition: ServiceDefinition
 }
 
 /** The processes of one instance. */
@@ -54,10 +53,11 @@ export class ProcessWorkload implements Workload {
   #observer: WorkloadObserver | undefined
   #hasExited = false
 
-  constructor(context: InstanceContext, { pid, startTicks, sandbox, child, cgroup, memMb, fixed }: ProcessSetup) {
+  constructor(context: InstanceContext, { pid, startTicks, sandbox, child, cgroup, definition }: ProcessSetup) {
+    const fixed = fixedPortOf(definition)
     this.#context = context
     this.#child = child
-    this.#memMb = memMb
+    this.#memMb = definition.effective.mem
     this.tree = { pid, startTicks, sandbox, cgroup, known: new Set() }
     this.#fixed = fixed
     const listPids = async () => (await context.members.of(this.tree)).map(member => member.pid)

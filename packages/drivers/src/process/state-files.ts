@@ -117,7 +117,8 @@ export class StateFiles {
     rmSync(join(this.serviceDir(id), 'service.json'), { force: true })
   }
 
-  writeInstance(stored: StoredInstance): void {
+  writeInstance(instance: Omit<StoredInstance, 'format'>): void {
+    const stored: StoredInstance = { format: 1, ...instance }
     replaceFile(this.#fileOf(stored.record.serviceId, stored.record.instanceId), JSON.stringify(stored), START_FILE)
   }
 
@@ -241,26 +242,8 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** An object of unknown content. The named fields are checked individually. */
-interface Fields {
-  readonly [name: string]: unknown
-  readonly bootId?: unknown
-  readonly cgroup?: unknown
-  readonly container?: unknown
-  readonly core?: unknown
-  readonly definition?: unknown
-  readonly effective?: unknown
-  readonly extra?: unknown
-  readonly extraPorts?: unknown
-  readonly flags?: unknown
-  readonly format?: unknown
-  readonly hasEnded?: unknown
-  readonly id?: unknown
-  readonly pid?: unknown
-  readonly record?: unknown
-  readonly requested?: unknown
-  readonly startTicks?: unknown
-}
+/** An object of unknown content. Its fields are checked individually. */
+type Fields = Readonly<Record<string, unknown>>
 
 function isFields(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value)

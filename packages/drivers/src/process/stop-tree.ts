@@ -20,9 +20,9 @@ export interface StopTreeDependencies {
   readonly log: Logger
   /**
    * Resolves when the main process has exited, which triggers the next check for remaining processes early. Stopping
-   * also works if it never resolves.
+   * also works if it is absent or never resolves.
    */
-  readonly exited: Promise<unknown>
+  readonly exited?: Promise<unknown>
   /** Whether the scheduler has been closed. If so, no further signal is sent. */
   isClosed(): boolean
   /** Called once if processes are left when the grace period ends, before they get SIGKILL. */
@@ -39,7 +39,7 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
   const terminated = new Set<string>()
   let warnAtMs = killAtMs + UNKILLABLE_WARNING_MS
   let pollMs = POLL_FIRST_MS
-  let exited = deps.exited
+  let exited = deps.exited ?? new Promise(() => undefined)
   let isForced = false
   // Signal the group before any scan, which is usually enough. Skip that if its leader is gone: the pid may be reused.
   let groupIsSignalled = tree.pid !== null && tree.startTicks !== null && isAlive(tree.pid, tree.startTicks)

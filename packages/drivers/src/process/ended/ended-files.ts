@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger, MeasureDisk } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import type { InstanceObserver } from '../instance-observer.ts'
+import type { InstanceObserver, KnownInstance } from '../instance-observer.ts'
 import { chooseRemoved, type Leftover } from './ended-file-rules.ts'
 import { isOwnFile, mayHaveFile } from './list-files.ts'
 import { hasOtherFiles, measureOtherFiles, removeOtherFiles } from './sandbox-content.ts'
@@ -13,19 +13,14 @@ import { hasOtherFiles, measureOtherFiles, removeOtherFiles } from './sandbox-co
 const EXAMINED_PER_TURN = 25
 
 /** An instance of which no process is left. */
-export interface EndedInstance {
-  readonly definition: ServiceDefinition
-  readonly record: InstanceRecord
+export interface EndedInstance extends KnownInstance {
   readonly sandbox: string
   /** True if no scheduler saw the end. The record may then not say that the instance has served. */
   readonly isLost?: boolean
 }
 
 /** The files of an ended instance, apart from its output. */
-export interface EndedHome extends Leftover {
-  readonly definition: ServiceDefinition
-  readonly record: InstanceRecord
-  readonly sandbox: string
+export interface EndedHome extends Leftover, Omit<EndedInstance, 'isLost'> {
   /** True if users are told to keep some of the files. Only `discard` removes them then. */
   readonly hasData: boolean
 }
@@ -96,7 +91,8 @@ export class EndedFiles {
     return this.#work
   }
 
-  async #examine({ definition, record, sandbox, isLost = false }: EndedInstance, isRecalled: boolean): Promise<void> {
+  async #examine({ isLost = false, ...instance }: EndedInstance, isRecalled: boolean): Promise<void> {
+    const { definition, record, sandbox } = instance
     const { image, keep, 'run-as-user': owner } = definition.effective
     // The directory of a container has only its output.
     if (image !== undefined || !hasOtherFiles(sandbox)) return
@@ -105,16 +101,7 @@ export class EndedFiles {
     const mayGo = !hasData || keep?.length === 0
     const bytes = mayGo ? ((await measureOtherFiles(sandbox)) ?? Number.POSITIVE_INFINITY) : 0
     const endedAtMs = record.endedAtMs ?? record.startedAtMs
-    this.#homes.set(sandbox, {
-      definition,
-      record,
-      sandbox,
-      serviceId: record.serviceId,
-      owner,
-      endedAtMs,
-      bytes,
-      hasData,
-    })
+    this.#homes.set(sandbox, { ...instance, serviceId: record.serviceId, owner, endedAtMs, bytes, hasData })
   }
 
   /** The owner of a service with `keep: []` may since have taken that back, as to keep these very files. */
