@@ -53,6 +53,7 @@ export { isInternalName, mayPingInternal, namesInternalService } from './access/
 export { decideKeepAlive } from './access/keep-alive.ts'
 export {
   isPermitted,
+  mayChangeToken,
   PERMISSIONS,
   type PermissionName,
   ROLES,

@@ -1,3 +1,5 @@
+import { isJsonObject, ownValue } from '../values/json.ts'
+
 /** The decrypted content of the `x-waiter-auth` cookie. */
 export interface AuthCookie {
   readonly principal: string
@@ -53,6 +55,7 @@ export function writeAuthCookie(
 export function readAuthCookie(content: unknown, nowMs: number, maxAgeSecs: number): AuthCookie | undefined {
   if (!Array.isArray(content) || content.length !== 3) return undefined
   const [principal, createdAtMs, more] = content as readonly unknown[]
+  if (!isJsonObject(more)) return undefined
   const expiresAtSecs = ownValue(more, 'expires-at')
   const webToken = ownValue(more, 'jwt-access-token')
   if (typeof principal !== 'string' || principal === '' || principal.length > PRINCIPAL_CHARS_MAX) return undefined
@@ -65,11 +68,6 @@ export function readAuthCookie(content: unknown, nowMs: number, maxAgeSecs: numb
 
 function textOrNone(value: unknown): string | undefined {
   return typeof value === 'string' ? value : undefined
-}
-
-function ownValue(object: unknown, key: string): unknown {
-  const isThere = typeof object === 'object' && object !== null && Object.hasOwn(object, key)
-  return isThere ? (object as Readonly<Record<string, unknown>>)[key] : undefined
 }
 
 function isTime(value: unknown): value is number {

@@ -76,3 +76,8 @@ export function roleTowardsToken(
   const role = roleTowards(subject, owner, entitlements)
   return role === 'user' && editor !== undefined && editor === entitlements.nameOf(subject) ? 'editor' : role
 }
+
+/** Returns true if a subject is the token's owner or editor, or an administrator. */
+export function mayChangeToken(...input: Parameters<typeof roleTowardsToken>): boolean {
+  return isPermitted('change-token', roleTowardsToken(...input))
+}

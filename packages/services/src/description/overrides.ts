@@ -3,7 +3,7 @@ import type { ServicesConfig } from '../config.ts'
 import { listed } from '../keys/checks/map-checks.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import { findParameter } from '../model/parameters.ts'
-import { isJsonObject, type JsonObject } from '../values/json.ts'
+import { isJsonObject, type JsonObject, sortedCopy } from '../values/json.ts'
 import type { ServiceOverrides } from './effective-description.ts'
 import { validateDescription } from './validate-description.ts'
 
@@ -44,7 +44,5 @@ export function validateOverrides(input: OverridesInput): Result<ServiceOverride
     { config, missingRequiredAllowed: true, defaultPolicy },
   )
   if (!whole.ok) return err(whole.error.friendlyMessage)
-  const overrides: Record<string, unknown> = {}
-  for (const name of Object.keys(merged).sort()) overrides[name] = merged[name]
-  return ok(overrides as ServiceOverrides)
+  return ok(sortedCopy(merged) as ServiceOverrides)
 }

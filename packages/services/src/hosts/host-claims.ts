@@ -83,10 +83,8 @@ export class HostClaims {
   }
 
   #add(claim: IndexedClaim): void {
-    const domain = this.#byDomain.get(domainKey(claim.name)) ?? new Map<string, Set<IndexedClaim>>()
-    const key = hostKey(claim.name)
-    domain.set(key, (domain.get(key) ?? new Set<IndexedClaim>()).add(claim))
-    this.#byDomain.set(domainKey(claim.name), domain)
+    const domain = this.#byDomain.getOrInsertComputed(domainKey(claim.name), () => new Map<string, Set<IndexedClaim>>())
+    domain.getOrInsertComputed(hostKey(claim.name), () => new Set()).add(claim)
   }
 
   #remove(claim: IndexedClaim): void {

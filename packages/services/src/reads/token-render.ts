@@ -6,7 +6,7 @@ import { tokenEtag } from '../tokens/token-etag.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { pickEditable } from '../tokens/token-record.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
-import type { JsonObject } from '../values/json.ts'
+import { type JsonObject, sortedCopy } from '../values/json.ts'
 
 /** The optional parts that the query parameter `include` selects. */
 export interface TokenInclude {
@@ -36,16 +36,13 @@ export function renderToken(record: TokenRecord, include: Pick<TokenInclude, 'me
 function withMetadata(editable: JsonObject, record: PreviousToken): JsonObject {
   const previous = previousOf(record)
   const time = record['last-update-time']
-  const rendered: Record<string, unknown> = {
+  return sortedCopy({
     ...editable,
-    ...(record.cluster === undefined ? {} : { cluster: record.cluster }),
-    ...(record.deleted === undefined ? {} : { deleted: record.deleted }),
-    ...(time === undefined ? {} : { 'last-update-time': formatIsoTime(time) }),
-    ...(record['last-update-user'] === undefined ? {} : { 'last-update-user': record['last-update-user'] }),
+    cluster: record.cluster,
+    deleted: record.deleted,
+    'last-update-time': time === undefined ? undefined : formatIsoTime(time),
+    'last-update-user': record['last-update-user'],
     previous: previous === undefined ? {} : withMetadata(pickEditable(previous as unknown as JsonObject), previous),
-    ...(record.root === undefined ? {} : { root: record.root }),
-  }
-  const sorted: Record<string, unknown> = {}
-  for (const key of Object.keys(rendered).sort()) sorted[key] = rendered[key]
-  return sorted
+    root: record.root,
+  })
 }

@@ -1,7 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import { actsAsOwner, findUnsharedKey } from '../access/env-access.ts'
-import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
+import { mayChangeToken } from '../access/permissions.ts'
 import type { PinnedVersion } from '../description/pinned-version.ts'
 import type { TokenRecord } from '../model/token.ts'
 import { findVersion, isOpenVersion } from '../tokens/addressed-version.ts'
@@ -107,7 +107,7 @@ export function authorizePinned(
 }
 
 function isManager(requester: string | undefined, record: TokenRecord, entitlements: Entitlements): boolean {
-  return requester !== undefined && isPermitted('change-token', roleTowardsToken(requester, record, entitlements))
+  return requester !== undefined && mayChangeToken(requester, record, entitlements)
 }
 
 /**

@@ -18,6 +18,7 @@ import type { ServiceDefinition, ServiceDescription } from '../model/description
 import type { SourceToken } from '../model/token.ts'
 import { kindOf } from '../platforms/find-platform.ts'
 import type { Discovery } from '../tokens/discovery.ts'
+import { isJsonObject } from '../values/json.ts'
 import type { Descriptor, DescriptorError } from './descriptor.ts'
 import { discoverService } from './discover-service.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
@@ -151,8 +152,7 @@ function findForbiddenParams(
 
 function withParams(merged: Record<string, unknown>, headers: HeaderParameters): Record<string, unknown> {
   if (Object.keys(headers.params).length === 0) return merged
-  const env = merged.env
-  const base = typeof env === 'object' && env !== null && !Array.isArray(env) ? env : {}
+  const base = isJsonObject(merged.env) ? merged.env : {}
   return { ...merged, env: { ...base, ...headers.params } }
 }
 
@@ -209,8 +209,7 @@ function applyServiceMapping(
   config: ServicesConfig,
 ): Record<string, unknown> {
   if (!isExclusive(discovery, config)) return description
-  const env = description.env
-  const base = typeof env === 'object' && env !== null && !Array.isArray(env) ? env : {}
+  const base = isJsonObject(description.env) ? description.env : {}
   const tokens = discovery.records.map(one => one.token).join(',')
   return { ...description, env: { ...base, [CONFIG_TOKEN_VARIABLE]: tokens } }
 }

@@ -42,15 +42,11 @@ export function localAddress(token: string, waiterUrl: string): string | undefin
 export function hostToken(host: string | undefined, config: ServicesConfig): string | undefined {
   if (host === undefined) return undefined
   const name = withoutPort(host).toLowerCase()
-  return name === '' || isWaiterHost(name, config.waiterHostnames) ? undefined : name
+  return name === '' || config.waiterHostnames.includes(withoutFinalDots(name)) ? undefined : name
 }
 
 /** Returns true for the names under which Waiter serves its API. No new token or entry of `hosts` can have them. */
 export function isOwnHostName(host: string, config: ServicesConfig): boolean {
   const name = foldHost(host)
   return config.waiterHostnames.includes(name) || name === config.machineHostname || name === config.routerService?.name
-}
-
-function isWaiterHost(name: string, waiterHostnames: readonly string[]): boolean {
-  return waiterHostnames.includes(withoutFinalDots(name))
 }

@@ -98,11 +98,10 @@ function getsRequests(serviceId: ServiceId, { latest, takeover, withdrawn }: Rol
   return own.some(({ predecessorId }) => !servesOthers || predecessorId === serviceId || predecessorId === '')
 }
 
-type Version = TokenRecord | PreviousToken
-
-function historyOf(latest: TokenRecord): readonly Version[] {
-  const history: Version[] = []
-  for (let record: Version | undefined = latest; record !== undefined; record = previousOf(record)) history.push(record)
+function historyOf(latest: TokenRecord): readonly PreviousToken[] {
+  const history: PreviousToken[] = []
+  for (let record: PreviousToken | undefined = latest; record !== undefined; record = previousOf(record))
+    history.push(record)
   return history
 }
 

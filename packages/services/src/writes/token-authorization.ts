@@ -1,5 +1,5 @@
 import type { Entitlements } from '../access/entitlements.ts'
-import { isPermitted, roleTowards, roleTowardsToken } from '../access/permissions.ts'
+import { isPermitted, mayChangeToken, roleTowards, roleTowardsToken } from '../access/permissions.ts'
 import type { ServicesConfig } from '../config.ts'
 import { TOKEN_KEYS } from '../keys/key-table.ts'
 import type { TokenError, TokenRecord } from '../model/token.ts'
@@ -79,7 +79,7 @@ export function refuseStranger(
   { token, requester, entitlements }: Pick<TokenAuthorizationInput, 'token' | 'requester' | 'entitlements'>,
   live: TokenRecord,
 ): TokenError | undefined {
-  if (isPermitted('change-token', roleTowardsToken(requester, live, entitlements))) return undefined
+  if (mayChangeToken(requester, live, entitlements)) return undefined
   return tokenError(
     403,
     `Cannot update token (${token} is owned by ${live.owner}; its owner, its editor and administrators may change it)`,

@@ -1,4 +1,4 @@
-import { quoteWord } from '@waiter/base'
+import { nameSome, quoteWord } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { TokenRecord } from '../model/token.ts'
@@ -64,14 +64,10 @@ export function warnOfWakes(
     ...unconfirmed.slice(0, NAMES_SHOWN_MAX).map(askToConfirm),
     ...(failing.length === 0
       ? []
-      : [`It wakes ${list(failing)}, which ${failing.length === 1 ? 'is' : 'are'} failing.`]),
-    ...[...Map.groupBy(left, ([, reason]) => reason)].map(
-      ([reason, entries]) => `It does not wake ${list(entries.map(([name]) => name))}, because ${WHY[reason]}.`,
-    ),
+      : [`It wakes ${nameSome(failing, NAMES_SHOWN_MAX)}, which ${failing.length === 1 ? 'is' : 'are'} failing.`]),
+    ...[...Map.groupBy(left, ([, reason]) => reason)].map(([reason, entries]) => {
+      const names = entries.map(([name]) => name)
+      return `It does not wake ${nameSome(names, NAMES_SHOWN_MAX)}, because ${WHY[reason]}.`
+    }),
   ]
-}
-
-function list(names: readonly string[]): string {
-  const more = names.length - NAMES_SHOWN_MAX
-  return names.slice(0, NAMES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
 }
