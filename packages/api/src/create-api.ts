@@ -153,7 +153,7 @@ function addEndpoints(
   watch: InstanceWatch,
   dashboard: DashboardRoutes,
 ): Endpoints {
-  const endpoints = new Endpoints(app)
+  const endpoints = new Endpoints(app, parts)
   addBasicRoutes(endpoints, parts, call => dashboard.showPage(call))
   addReadyRoute(endpoints, parts)
   dashboard.addTo(endpoints)

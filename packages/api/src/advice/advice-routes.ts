@@ -1,8 +1,7 @@
 import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { text } from '../contract/query.ts'
-import { requireName } from '../monitoring/status-routes.ts'
+import { requireName, text } from '../contract/query.ts'
 
 const adviceSchema = z.lazy(() =>
   z.strictObject({

@@ -1,10 +1,10 @@
 import type { Members } from '@waiter/dashboard'
 import type { MembersView } from '@waiter/protocol'
-import { askRouters, type ClusterLink } from '@waiter/router'
+import { askRouters } from '@waiter/router'
 import { z } from 'zod'
-import { type ApiParts, clusterOf, requireAdministrator } from '../api-context.ts'
+import { type ApiParts, clusterOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, flag, text } from '../contract/query.ts'
+import { flag, need, text } from '../contract/query.ts'
 import { requireNoDataOn } from '../data/data-guards.ts'
 
 /** How long to wait for a node's routers to acknowledge a drain. They normally respond immediately. */
@@ -45,7 +45,6 @@ const membersSchema: z.ZodType<Readonly<Record<string, unknown>>> = z.strictObje
 
 /** Registers the `/cluster/…` endpoints for the control nodes, which store tokens and elect the leader. */
 export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const link = (): ClusterLink => clusterOf(parts)
   endpoints.add(
     {
       method: 'get',
@@ -57,7 +56,7 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
       access: 'user',
       answers: { 200: { description: 'As the leader sees them, or another control node.', json: membersSchema } },
     },
-    async ({ call }) => call.json(renderMembers(await link().members())),
+    async ({ call }) => call.json(renderMembers(await clusterOf(parts).members())),
   )
   endpoints.add(
     {
@@ -69,10 +68,9 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
       query: { node: text('Name of the node; it must be a voter.') },
       answers: { 200: { description: 'It leads.', json: z.strictObject({ leader: z.string() }) } },
     },
-    async ({ call, query: { node } }) => {
-      requireAdministrator(call, parts)
-      const name = requireNode(node)
-      await link().transferLeader(name)
+    async ({ call, query }) => {
+      const name = need(query, 'node')
+      await clusterOf(parts).transferLeader(name)
       return call.json({ leader: name })
     },
   )
@@ -95,11 +93,10 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
         200: { description: 'It leaves.', json: z.strictObject({ node: z.string(), state: z.literal('leaving') }) },
       },
     },
-    async ({ call, query: { node, force } }) => {
-      requireAdministrator(call, parts)
-      const name = requireNode(node)
-      if (!force) await requireNoDataOn(parts, name)
-      await link().leave(name, force)
+    async ({ call, query }) => {
+      const name = need(query, 'node')
+      if (!query.force) await requireNoDataOn(parts, name)
+      await clusterOf(parts).leave(name, query.force)
       await drainRoutersOf(parts, name)
       return call.json({ node: name, state: 'leaving' })
     },
@@ -117,11 +114,6 @@ async function drainRoutersOf(parts: ApiParts, nodeId: string): Promise<void> {
   await askRouters(leader, 'drain', argument, TELL_TIMEOUT_MS).catch(error =>
     parts.options.log.info({ err: error, nodeId }, 'could not notify the routers of a leaving node'),
   )
-}
-
-function requireNode(node: string | undefined): string {
-  if (node !== undefined && node !== '') return node
-  throw badRequest('The query parameter node is missing')
 }
 
 export function renderMembers(view: MembersView): Members & Record<string, unknown> {

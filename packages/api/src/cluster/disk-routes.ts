@@ -1,6 +1,6 @@
 import { DISK_USER_KINDS, type DiskReport } from '@waiter/services/data'
 import { z } from 'zod'
-import { type ApiParts, requireAdministrator } from '../api-context.ts'
+import type { ApiParts } from '../api-context.ts'
 import { type Hosts, openHosts, problemsSchema } from '../ask-hosts.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
@@ -35,10 +35,7 @@ export function addDiskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Show what takes the disk space of each host',
       answers: { 200: { description: 'The disks, and the hosts that have not answered.', json: disksSchema } },
     },
-    async ({ call }) => {
-      requireAdministrator(call, parts)
-      return call.json(await measure(await openHosts(parts)))
-    },
+    async ({ call }) => call.json(await measure(await openHosts(parts))),
   )
   endpoints.add(
     {
@@ -50,7 +47,6 @@ export function addDiskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'The disks afterwards.', json: disksSchema } },
     },
     async ({ call }) => {
-      requireAdministrator(call, parts)
       parts.options.log.info({ user: call.env.requester }, 'an administrator frees disk space')
       const hosts = await openHosts(parts)
       await free(hosts)
@@ -72,7 +68,6 @@ export function addDiskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       },
     },
     async ({ call, query: { token } }) => {
-      requireAdministrator(call, parts)
       if (!token) throw badRequest('The query parameter token must name a token')
       parts.options.log.warn({ token, user: call.env.requester }, 'an administrator discards files of ended instances')
       const hosts = await openHosts(parts)

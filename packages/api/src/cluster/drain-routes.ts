@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import { askRouters } from '@waiter/router'
 import { z } from 'zod'
-import { type ApiParts, leaderOf, requireAdministrator } from '../api-context.ts'
+import { type ApiParts, leaderOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, integer, text } from '../contract/query.ts'
 
@@ -61,7 +61,6 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'It drains.', json: drainSchema } },
     },
     async ({ call, query }) => {
-      requireAdministrator(call, parts)
       const timeoutMs = (query['drain-timeout-secs'] ?? DRAIN_SECS_DEFAULT) * MS_PER_SECOND
       const wanted = { timeoutMs, isCrash: query.crash }
       const nodeId = query.node ?? options.nodeId
@@ -70,9 +69,8 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const link = parts.leader()
       // Also drain the node's other router processes, which share its port. They are reached through the leader, so
       // without a leader only this process is drained and counted in the response.
-      const replies = await (link === undefined
-        ? undefined
-        : askRouters(link, 'drain', { nodeId: options.nodeId, ...wanted }, TELL_TIMEOUT_MS).catch(() => undefined))
+      const replies =
+        link && (await askRouters(link, 'drain', { nodeId, ...wanted }, TELL_TIMEOUT_MS).catch(() => undefined))
       const count = replies === undefined ? 1 : countOf(replies)
       return call.json(state(`Draining: ${count} router process(es) of this node.`))
     },
@@ -88,7 +86,6 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'It serves.', json: drainSchema } },
     },
     async ({ call, query }) => {
-      requireAdministrator(call, parts)
       const nodeId = query.node ?? options.nodeId
       const link = nodeId === options.nodeId ? parts.leader() : leaderOf(parts)
       if (nodeId === options.nodeId) drain.end()

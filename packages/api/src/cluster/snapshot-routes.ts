@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os'
 import { z } from 'zod'
-import { type ApiCall, type ApiParts, requireAdministrator, takenOver } from '../api-context.ts'
+import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, text } from '../contract/query.ts'
 import { receiveSnapshot, takeSnapshot } from '../operations/snapshots.ts'
@@ -45,7 +45,6 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'The file.', media: ['application/octet-stream'] } },
     },
     async ({ call }) => {
-      requireAdministrator(call, parts)
       const { exchange, context } = call.env
       const snapshot = await takeSnapshot(store, { cluster: services.clusterName, release: version }, spoolDirectory)
       const headers = [['content-type', 'application/octet-stream'] as const, ...parts.ownAnswers.headersOf(context)]
@@ -90,7 +89,6 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
 }
 
 async function restore(call: ApiCall, parts: ApiParts, how: { readonly force: boolean } | { readonly token: string }) {
-  requireAdministrator(call, parts)
   const { store, log, secretSealer, spoolDirectory = tmpdir() } = parts.options
   const { exchange } = call.env
   const snapshot = await receiveSnapshot(take => exchange.readBodyInPieces(SNAPSHOT_BYTES_MAX, take), spoolDirectory)
@@ -133,7 +131,6 @@ function addRecoveryRoute(endpoints: Endpoints, parts: ApiParts): void {
       },
     },
     async ({ call, query: { 'accept-loss': acceptsLoss } }) => {
-      requireAdministrator(call, parts)
       const tokens = (await store.recoverShared?.(acceptsLoss ? 'accept-loss' : 'write-back')) ?? 0
       const counts = { written: acceptsLoss ? 0 : tokens, dropped: acceptsLoss ? tokens : 0 }
       if (tokens > 0)

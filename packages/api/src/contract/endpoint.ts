@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import { invalidJson, type JsonLimits, type PermissionName, parseLimitedJson, type TokenError } from '@waiter/services'
 import type { Hono } from 'hono'
 import type { z } from 'zod'
-import { type ApiCall, type ApiEnvironment, queryOf } from '../api-context.ts'
+import { type ApiCall, type ApiEnvironment, type ApiParts, queryOf, requireAdministrator } from '../api-context.ts'
 import { decodeBody } from './decode-body.ts'
 import { badRequest, parseQuery, type QueryOf, type QueryShape } from './query.ts'
 
@@ -22,7 +22,7 @@ export interface EndpointSpec {
   readonly summary: string
   readonly description?: string
   readonly tag: string
-  /** The permission that the caller needs on the named object. The handler checks it. */
+  /** The permission that the caller needs on the named object. The handler checks it, except for `administrator`. */
   readonly access: PermissionName
   /**
    * Marks a GET endpoint that has side effects, as some do in the original Waiter. Web pages of other origins may not
@@ -52,10 +52,12 @@ export const BODY_BYTES_MAX = 1_048_576
 /** The registry of API endpoints. It routes and validates requests, and supplies the OpenAPI document. */
 export class Endpoints {
   readonly #app: Hono<ApiEnvironment>
+  readonly #parts: ApiParts
   readonly #specs: EndpointSpec[] = []
 
-  constructor(app: Hono<ApiEnvironment>) {
+  constructor(app: Hono<ApiEnvironment>, parts: ApiParts) {
     this.#app = app
+    this.#parts = parts
   }
 
   get specs(): readonly EndpointSpec[] {
@@ -70,12 +72,16 @@ export class Endpoints {
       if (spec.isChange) refuseForeignSite(call)
       const query = parseQuery(queryOf(call), spec.query ?? {})
       const body = spec.body === undefined ? undefined : await readBody(call, spec.body)
+      if (spec.access === 'administrator') requireAdministrator(call, this.#parts)
       const request = { call, query, body, param: (name: string) => call.req.param(name) ?? '' }
       return await handle(request as EndpointRequest<Spec>)
     })
   }
 
-  /** Registers an endpoint whose handler validates the request itself, because a schema cannot express its rules. */
+  /**
+   * Registers an endpoint whose handler validates the request itself, because a schema cannot express its rules. Such a
+   * handler also checks for an administrator itself.
+   */
   route(spec: EndpointSpec, handle: (call: ApiCall) => Response | Promise<Response>): void {
     this.#specs.push(spec)
     this.#app.on(spec.method.toUpperCase(), spec.path, handle)

@@ -80,6 +80,23 @@ export function parseQuery<Shape extends QueryShape>(
   return parsed as QueryOf<Shape>
 }
 
+export function need<Name extends string>(
+  query: Readonly<Record<NoInfer<Name>, string | undefined>>,
+  name: Name,
+): string {
+  const value = query[name]
+  if (!value) throw badRequest(`The query parameter ${name} is missing`)
+  return value
+}
+
+/** Every token name and service id matches this pattern. */
+const NAME = /^[!-~]{1,512}$/
+
+export function requireName(parameter: string, value: string | undefined): string {
+  if (value !== undefined && NAME.test(value)) return value
+  throw badRequest(`The query parameter ${parameter} must name a token`)
+}
+
 /** Builds the error for invalid client input. */
 export function badRequest(message: string, details: Readonly<Record<string, unknown>> = {}): WaiterError {
   return new WaiterError(message, { code: 'WTR_BAD_REQUEST', status: 400, details })

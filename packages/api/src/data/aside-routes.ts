@@ -2,7 +2,7 @@ import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
 import { problemsSchema } from '../ask-hosts.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, flag, text } from '../contract/query.ts'
+import { flag, need, text } from '../contract/query.ts'
 
 const PATH = '/set-aside'
 const TOKEN = { token: text('The token, which may be deleted. For a service without a single token, its id.') }
@@ -110,10 +110,4 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
     async ({ call, query }) =>
       call.json(await (await load()).findRecovery(call, parts, need(query, 'token'), need(query, 'recovery'))),
   )
-}
-
-function need<Name extends string>(query: Readonly<Record<NoInfer<Name>, string | undefined>>, name: Name): string {
-  const value = query[name]
-  if (!value) throw badRequest(`The query parameter ${name} is missing`)
-  return value
 }

@@ -11,7 +11,7 @@ import {
   readVolumePlace,
 } from '@waiter/services'
 import { z } from 'zod'
-import { type ApiCall, type ApiParts, clusterOf, mayManage, requireAdministrator } from '../api-context.ts'
+import { type ApiCall, type ApiParts, clusterOf, mayManage } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
 import { listDataRecords, type StoredDataRecord } from '../operations/data-records.ts'
@@ -216,7 +216,6 @@ async function assign(
   parts: ApiParts,
   query: Target & { readonly node: string | undefined; readonly 'run-as-user': string | undefined },
 ): Promise<Directory> {
-  requireAdministrator(call, parts)
   const { node, 'run-as-user': user } = query
   if (node === undefined && user === undefined)
     throw badRequest('Name the node that has the directory now (--node), or its new user (--run-as-user).')

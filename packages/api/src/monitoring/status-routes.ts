@@ -1,7 +1,7 @@
 import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, flag, integer, text } from '../contract/query.ts'
+import { badRequest, flag, integer, requireName, text } from '../contract/query.ts'
 import { addPullsToRows, addPullToDeployment } from '../images/show-pulls.ts'
 import { FOR_OWNER } from '../schemas/ping.ts'
 import {
@@ -211,14 +211,6 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, query }) => call.json(await (await open(call, query.token)).restart()),
   )
-}
-
-/** Every token name and service id matches this pattern. */
-const NAME = /^[!-~]{1,512}$/
-
-export function requireName(parameter: string, value: string | undefined): string {
-  if (value !== undefined && NAME.test(value)) return value
-  throw badRequest(`The query parameter ${parameter} must name a token`)
 }
 
 async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[], shared?: SharedReads) {

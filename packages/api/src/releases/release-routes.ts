@@ -9,7 +9,7 @@ import {
 } from '@waiter/releases'
 import { chooseTokenNameForPost } from '@waiter/services'
 import { z } from 'zod'
-import { type ApiCall, type ApiParts, requireAdministrator } from '../api-context.ts'
+import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 import { tokenFailure } from '../writers/token-service.ts'
@@ -80,7 +80,6 @@ function addBackupRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'The tar.gz file.', media: ['application/gzip'] } },
     },
     async ({ call }) => {
-      requireAdministrator(call, parts)
       const id = readId(call)
       const releases = releasesOf(parts)
       if (!(await releases.find([id])).has(id)) throw releaseNotFound(id)
@@ -100,7 +99,6 @@ function addBackupRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: STORED },
     },
     async ({ call, query: { owner, build } }) => {
-      requireAdministrator(call, parts)
       const id = readId(call)
       if (!owner) throw badRequest('The query parameter owner must name a user')
       const release = { id, owner, build: build === undefined ? undefined : readBuild(build), isRestored: true }

@@ -1,11 +1,9 @@
 import { z } from 'zod'
 import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, text } from '../contract/query.ts'
+import { requireName, text } from '../contract/query.ts'
 
 const BODY_RULE = 'The body must be like {"set": [{"name": "KEY", "value": "text"}], "unset": ["OTHER"]}.'
-/** Every token name matches this pattern. */
-const NAME = /^[!-~]{1,512}$/
 
 // Every part has the same message, because the default messages may quote the input.
 const rule = { error: BODY_RULE }
@@ -48,8 +46,8 @@ export function addSecretRoutes(endpoints: Endpoints, parts: ApiParts): void {
     access: 'change-token',
     query: { token: text('The token.') },
   } as const
-  const open = async (call: ApiCall, token: string | undefined) => {
-    if (token === undefined || !NAME.test(token)) throw badRequest('The query parameter token must name a token')
+  const open = async (call: ApiCall, name: string | undefined) => {
+    const token = requireName('token', name)
     const { TokenSecrets } = await import('./token-secrets.ts')
     return { token, secrets: new TokenSecrets(parts, { token, requester: call.env.requester }) }
   }

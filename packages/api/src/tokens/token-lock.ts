@@ -1,7 +1,7 @@
 import { quoteWord, updateRecord, WaiterError } from '@waiter/base'
 import { type LockRecord, releaseLock, STORE_PREFIXES } from '@waiter/services'
 import { z } from 'zod'
-import { type ApiParts, requireAdministrator } from '../api-context.ts'
+import type { ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 
@@ -24,7 +24,6 @@ export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void 
       },
     },
     async ({ call, query: { token } }) => {
-      requireAdministrator(call, parts)
       if (!token) throw badRequest('The query parameter token must name a token')
       const { store, log } = parts.options
       let hosts: readonly string[] = []
