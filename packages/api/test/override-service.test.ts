@@ -26,11 +26,12 @@ t.test('overrides are merged into the stored ones, and are visible immediately',
   t.equal(await service.read('s'), undefined)
   await merge({ 'min-instances': 2 })
   const expected = { overrides: { 'max-instances': 7, 'min-instances': 2 }, 'last-updated-by': 'bob', time: 5 }
-  t.strictSame(await merge({ 'max-instances': 7 }, 'bob'), expected)
+  await merge({ 'max-instances': 7 }, 'bob')
   t.strictSame(await service.read('s'), expected)
   t.strictSame(mirror.find('s'), expected)
-  t.equal(await service.clear('s'), true)
-  t.equal(await service.clear('s'), false)
+  await service.clear('s')
+  t.equal(await service.read('s'), undefined)
+  await t.resolves(service.clear('s'), 'there need be none')
   t.equal(mirror.find('s'), undefined)
 })
 

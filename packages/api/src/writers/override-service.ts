@@ -53,16 +53,8 @@ export class OverrideService {
    *
    * @throws WaiterError 400 with the validation messages if the result would make the service invalid
    */
-  async merge({
-    serviceId,
-    core,
-    hasToken = false,
-    body,
-    requester,
-    nowMs,
-  }: OverridesChange): Promise<OverridesRecord> {
+  async merge({ serviceId, core, hasToken = false, body, requester, nowMs }: OverridesChange): Promise<void> {
     const { services: config } = this.#options
-    let written: OverridesRecord | undefined
     await this.#update(serviceId, stored => {
       const existing = stored === undefined ? undefined : (JSON.parse(stored) as OverridesRecord)
       const merged = validateOverrides({ core, existing: existing?.overrides ?? {}, body, config, hasToken })
@@ -72,20 +64,14 @@ export class OverrideService {
           status: 400,
           details: { 'service-id': serviceId },
         })
-      written = { overrides: merged.value, 'last-updated-by': requester, time: nowMs }
+      const written: OverridesRecord = { overrides: merged.value, 'last-updated-by': requester, time: nowMs }
       return JSON.stringify(written)
     })
-    return written as OverridesRecord
   }
 
-  /** Removes a service's overrides. Returns false if it had none. */
-  async clear(serviceId: string): Promise<boolean> {
-    let hadSome = false
-    await this.#update(serviceId, stored => {
-      hadSome = stored !== undefined
-      return undefined
-    })
-    return hadSome
+  /** Removes a service's overrides. */
+  async clear(serviceId: string): Promise<void> {
+    await this.#update(serviceId, () => undefined)
   }
 
   async #update(serviceId: string, update: (stored: string | undefined) => string | undefined): Promise<void> {
