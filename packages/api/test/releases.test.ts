@@ -6,7 +6,7 @@ const release = `sha256:${'0a'.repeat(32)}`
 const writer = { requester: 'ann', token: 'shop' }
 const partsOf = (releases: object | undefined, stored?: object) => ({
   tokens: { find: () => undefined },
-  tokenService: { read: async () => ({ record: stored }) },
+  tokenService: { readLive: async () => stored },
   options: {
     releases,
     services: createServicesConfig(),

@@ -30,8 +30,8 @@ export async function readSuggestions(
   requester: string,
 ): Promise<readonly Suggestion[]> {
   const { services: config, entitlements, settings } = parts.options
-  const { record } = await parts.tokenService.read(token)
-  if (record === undefined || record.deleted === true) return []
+  const record = await parts.tokenService.readLive(token)
+  if (record === undefined) return []
   const resolved = resolveVersion(record, { token, requester: record.owner, config, entitlements })
   if (!resolved.ok || !mayInspect(requester, resolved.value.core, entitlements)) return []
   const { serviceId, core } = resolved.value

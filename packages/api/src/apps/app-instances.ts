@@ -22,6 +22,10 @@ const signalSchema = z.strictObject({
 export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const timeout = integer('timeout', 'Milliseconds that what runs there may go on.', DRAIN_TIMEOUT_MS_MAX)
 
+  const answers = {
+    200: { description: 'It is under way.', json: signalSchema },
+    404: { description: 'No such instance runs.', json: signalSchema },
+  }
   const signal = async (call: Parameters<typeof answer>[0], wanted: InstanceSignal): Promise<Response> => {
     const service = await findService(parts, wanted.serviceId)
     requireManager(call, parts, service.definition.effective['run-as-user'])
@@ -40,10 +44,7 @@ export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
       tag: TAG,
       access: 'control',
       query: { timeout },
-      answers: {
-        200: { description: 'It is under way.', json: signalSchema },
-        404: { description: 'No such instance runs.', json: signalSchema },
-      },
+      answers,
     },
     ({ call, param }) =>
       signal(call, { serviceId: param('id'), instanceId: param('iid'), kind: 'expire', drainTimeoutMs: 0 }),
@@ -57,10 +58,7 @@ export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
       tag: TAG,
       access: 'control',
       query: { timeout, force: flag('Stop it at once.') },
-      answers: {
-        200: { description: 'It is under way.', json: signalSchema },
-        404: { description: 'No such instance runs.', json: signalSchema },
-      },
+      answers,
     },
     ({ call, query, param }) =>
       signal(call, {

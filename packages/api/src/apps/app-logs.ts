@@ -1,3 +1,4 @@
+import type { HeaderPair } from '@waiter/auth'
 import type { LeaderLink, ServiceView } from '@waiter/protocol'
 import type { StreamWriter } from '@waiter/proxy'
 import type { LogEntry } from '@waiter/schedulers'
@@ -8,6 +9,7 @@ import { badRequest, text } from '../contract/query.ts'
 import { findService } from './apps.ts'
 import { parseByteRange } from './byte-range.ts'
 import { keepReadable, ownTokensOf } from './readable-logs.ts'
+import { logUrlOf } from './render-app.ts'
 
 /** The size of the chunks in which a file from an instance's working directory is fetched. */
 const PIECE_BYTES = 256 * 1024
@@ -65,8 +67,7 @@ export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
       await requireViewer(call, parts, service)
       if (file !== undefined) return await sendFile(call, parts, { serviceId, instanceId, path: file })
       const entries = await leaderOf(parts).listLogs(serviceId, instanceId, directory)
-      const address = new URLSearchParams({ 'instance-id': instanceId, host })
-      const base = `${baseUrlOf(call)}/apps/${encodeURIComponent(serviceId)}/logs?${address}`
+      const base = logUrlOf(baseUrlOf(call), { serviceId, instanceId, host })
       return call.json(entries.map(entry => renderEntry(entry, base)))
     },
   )
@@ -84,7 +85,7 @@ function renderEntry({ name, type, size, path }: LogEntry, base: string): Record
 }
 
 /** Keeps browsers from executing a file: an instance controls its content, and it is served from Waiter's origin. */
-const FILE_HEADERS: readonly (readonly [string, string])[] = [
+const FILE_HEADERS: readonly HeaderPair[] = [
   ['content-type', 'text/plain;charset=utf-8'],
   ['x-content-type-options', 'nosniff'],
   ['content-security-policy', "default-src 'none'; sandbox"],
@@ -97,10 +98,7 @@ async function sendFile(call: ApiCall, parts: ApiParts, place: Place): Promise<R
   const link = leaderOf(parts)
   const { size } = await readPiece(link, place, 0, 0)
   const range = parseByteRange(exchange.head.get('range'), size)
-  const headers: [string, string][] = [
-    ['x-cid', context.cid],
-    ...FILE_HEADERS.map(([n, v]): [string, string] => [n, v]),
-  ]
+  const headers: HeaderPair[] = [['x-cid', context.cid], ...FILE_HEADERS]
   if (range.kind === 'unsatisfiable') {
     exchange.respond({ status: 416, headers: [...headers, ['content-range', `bytes */${size}`]], body: '' })
     return takenOver()

@@ -170,11 +170,8 @@ async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult)
   const timeoutMs = isSettled ? 0 : AGREE_TIMEOUT_MS
   const goal = ping.instance === undefined ? 'exist' : 'healthy'
   const link = parts.leader()
-  const asked = await (link === undefined
-    ? undefined
-    : askRouters(link, 'await', { serviceId: runtime.id, goal, timeoutMs }, timeoutMs + ROUND_TRIP_MS).catch(
-        () => undefined,
-      ))
+  const argument = { serviceId: runtime.id, goal, timeoutMs } as const
+  const asked = link && (await askRouters(link, 'await', argument, timeoutMs + ROUND_TRIP_MS).catch(() => undefined))
   // Without a leader, report only this router's view.
   const { exists, isHealthy } = parts.table.statusOf(runtime.id)
   const answers = asked === undefined ? [{ exists, isHealthy }] : [...asked.answers.values()]

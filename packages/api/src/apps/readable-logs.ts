@@ -17,7 +17,7 @@ export async function keepReadable(
   if (services.every(isOwn)) return services
   const inspector = new (await import('../status/token-inspector.ts')).TokenInspector(parts)
   const findOperated = async (token: string): Promise<readonly string[]> => {
-    const record = await inspector.read(token)
+    const record = await parts.tokenService.readLive(token)
     if (record === undefined) return []
     const isOperated = ({ core }: ServiceDefinition): boolean => {
       const pinned = pinnedVersionOf(core)

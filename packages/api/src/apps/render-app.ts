@@ -1,7 +1,7 @@
 import type { ServiceView } from '@waiter/protocol'
 import { deploymentMessage, type Messages, startFacts, visibleDetails } from '@waiter/router'
 import type { InstanceRecord } from '@waiter/schedulers'
-import type { ServiceDescription, Withdrawal } from '@waiter/services'
+import type { JsonObject, ServiceDescription, Withdrawal } from '@waiter/services'
 import { renderReferences, renderVersionFields, tokenSetsOf } from './render-versions.ts'
 import { visibleDescription } from './visible-description.ts'
 
@@ -23,10 +23,8 @@ export interface RenderAppContext {
   readonly findFallback: (service: ServiceView) => string | undefined
 }
 
-type Json = Record<string, unknown>
-
 /** Renders one element of `GET /apps`. */
-export function renderApp(service: ServiceView, context: RenderAppContext): Json {
+export function renderApp(service: ServiceView, context: RenderAppContext): JsonObject {
   const { definition, summary } = service
   return {
     ...commonFields(service, context),
@@ -51,11 +49,11 @@ export function renderApp(service: ServiceView, context: RenderAppContext): Json
 }
 
 /** Renders the response of `GET /apps/:service-id`, except for metrics, overrides and the suspension state. */
-export function renderAppDetails(service: ServiceView, context: RenderAppContext, routers: number): Json {
+export function renderAppDetails(service: ServiceView, context: RenderAppContext, routers: number): JsonObject {
   const running = runningOf(service)
   const isInsider = context.mayLookInside(service.definition.effective)
-  const render = (record: InstanceRecord): Json => renderInstance(record, { isInsider, baseUrl: context.baseUrl })
-  const ended = (state: InstanceRecord['state']): Json[] =>
+  const render = (record: InstanceRecord): JsonObject => renderInstance(record, { isInsider, baseUrl: context.baseUrl })
+  const ended = (state: InstanceRecord['state']): JsonObject[] =>
     service.instances
       .filter(record => record.state === state)
       .sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))
@@ -74,7 +72,7 @@ export function renderAppDetails(service: ServiceView, context: RenderAppContext
   }
 }
 
-function commonFields(service: ServiceView, context: RenderAppContext): Json {
+function commonFields(service: ServiceView, context: RenderAppContext): JsonObject {
   const { definition, summary, instances } = service
   const fallback = context.include.has('token-fallback') ? context.findFallback(service) : undefined
   const running = instances.filter(record => !isEnded(record)).length
@@ -115,7 +113,7 @@ function commonFields(service: ServiceView, context: RenderAppContext): Json {
  * Returns the `min-instances` and `scaling-policy` that the leader applies, because their defaults depend on the
  * service's tokens. A leader of an earlier release may not report them.
  */
-function scalingInForce({ definition, scaling: { policy, scalesToZero } }: ServiceView): Json {
+function scalingInForce({ definition, scaling: { policy, scalesToZero } }: ServiceView): JsonObject {
   return {
     ...(scalesToZero !== undefined && {
       'min-instances': scalesToZero ? 0 : Math.max(1, definition.effective['min-instances']),
@@ -136,7 +134,7 @@ function currentTokens(sources: ServiceView['summary']['sourceTokens'], context:
 export function renderInstance(
   record: InstanceRecord,
   { isInsider, baseUrl }: { readonly isInsider: boolean; readonly baseUrl: string },
-): Json {
+): JsonObject {
   return {
     id: record.instanceId,
     'service-id': record.serviceId,

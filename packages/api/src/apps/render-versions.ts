@@ -1,6 +1,7 @@
 import type { ServiceView } from '@waiter/protocol'
 import {
   formerVersions,
+  type JsonObject,
   joinTokenSets,
   pinnedVersionOf,
   type ResolveInput,
@@ -10,8 +11,6 @@ import {
   type Withdrawal,
   type WithdrawalRecord,
 } from '@waiter/services'
-
-type Json = Record<string, unknown>
 
 /** Returns the withdrawn token versions that resolve to this service, newest first. */
 export function withdrawalsOf(
@@ -27,7 +26,10 @@ export function withdrawalsOf(
  * Renders the fields that show a service's part in the rollouts of its tokens, such as whether it is stale or withdrawn
  * (docs/reference/versions.md). Empty fields are left out.
  */
-export function renderVersionFields({ definition, summary }: ServiceView, withdrawals: readonly Withdrawal[]): Json {
+export function renderVersionFields(
+  { definition, summary }: ServiceView,
+  withdrawals: readonly Withdrawal[],
+): JsonObject {
   const pinned = pinnedVersionOf(definition.core)
   return {
     ...(pinned && { 'pinned-version': { token: pinned.token, id: pinned.id } }),
@@ -49,7 +51,7 @@ export function renderVersionFields({ definition, summary }: ServiceView, withdr
 }
 
 /** Renders the details of a version's withdrawal. */
-export function renderWithdrawal(withdrawal: Withdrawal): Json {
+export function renderWithdrawal(withdrawal: Withdrawal): JsonObject {
   return {
     code: withdrawal.code,
     reason: withdrawal.reason,
@@ -71,7 +73,7 @@ export function tokenSetsOf({ summary, otherReferences }: ServiceView): TokenSet
 }
 
 /** Renders a service's references: the sets of token versions through which it was requested. */
-export function renderReferences(service: ServiceView): readonly Json[] {
+export function renderReferences(service: ServiceView): readonly JsonObject[] {
   return tokenSetsOf(service).map(sources => renderReference({ sources }))
 }
 

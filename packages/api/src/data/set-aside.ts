@@ -9,7 +9,7 @@ import {
   widenToPlaces,
 } from '@waiter/applications'
 import { quoteWord, WaiterError } from '@waiter/base'
-import { isPermitted, type PreviousToken, roleTowardsToken } from '@waiter/services'
+import { mayChangeToken, type PreviousToken } from '@waiter/services'
 import {
   ASIDE_KEPT_MS,
   type AsideEntry,
@@ -61,7 +61,7 @@ export async function listEntries(
   )
   const entries = lists.flat().filter(({ owner }) => {
     const holders = { owner: owner ?? undefined, editor: owner === record?.owner ? record?.editor : undefined }
-    return isPermitted('change-token', roleTowardsToken(call.env.requester, holders, parts.options.entitlements))
+    return mayChangeToken(call.env.requester, holders, parts.options.entitlements)
   })
   return { entries: entries.sort((a, b) => b['written-at'].localeCompare(a['written-at'])), problems: hosts.problems }
 }

@@ -18,9 +18,8 @@ import { recordBusy, updateRecord, WaiterError } from '@waiter/base'
 import {
   dataKeyOf,
   findRemotePlace,
-  isPermitted,
+  mayChangeToken,
   mayOperate,
-  roleTowardsToken,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
@@ -145,11 +144,10 @@ export async function endChoice(call: ApiCall, parts: ApiParts, token: string): 
 
 /** Reads a token for somebody who asks for its files. */
 export async function readOwnToken(call: ApiCall, parts: ApiParts, token: string): Promise<TokenRecord> {
-  const { record } = await parts.tokenService.read(token)
-  if (record === undefined || record.deleted === true)
+  const record = await parts.tokenService.readLive(token)
+  if (record === undefined)
     throw new WaiterError(`There is no token ${token}.`, { code: 'WTR_NO_SUCH_TOKEN', status: 404, details: { token } })
-  if (isPermitted('change-token', roleTowardsToken(call.env.requester, record, parts.options.entitlements)))
-    return record
+  if (mayChangeToken(call.env.requester, record, parts.options.entitlements)) return record
   const message = `Only its owner, its editor and administrators may ask for the files of ${token}`
   throw new WaiterError(message, { code: 'WTR_FORBIDDEN', status: 403 })
 }

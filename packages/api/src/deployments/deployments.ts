@@ -9,6 +9,7 @@ import {
   isPermitted,
   type JsonObject,
   listKeptAccess,
+  mayChangeToken,
   mayInspect,
   mayOperate,
   type PreviousToken,
@@ -16,7 +17,6 @@ import {
   refuseOtherWriter,
   resolveVersion,
   roleTowards,
-  roleTowardsToken,
   type TokenPostDecision,
   type TokenRecord,
   tokenEtag,
@@ -296,7 +296,7 @@ export class Deployments {
   }
 
   async #read(): Promise<TokenRecord> {
-    const record = await this.#inspector.read(this.#call.token)
+    const record = await this.#parts.tokenService.readLive(this.#call.token)
     if (record === undefined) throw this.#refusal(404, `Couldn't find token ${this.#call.token}`)
     return record
   }
@@ -304,7 +304,7 @@ export class Deployments {
   async #readToChange(): Promise<TokenRecord> {
     const { token, requester } = this.#call
     const record = await this.#read()
-    if (!isPermitted('change-token', roleTowardsToken(requester, record, this.#parts.options.entitlements)))
+    if (!mayChangeToken(requester, record, this.#parts.options.entitlements))
       throw this.#refusal(
         403,
         `${token} is owned by ${record.owner}; its owner, its editor and administrators may do this`,

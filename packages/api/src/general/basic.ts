@@ -7,14 +7,11 @@ import { type ApiCall, type ApiParts, answer, answerText, isLoggedIn } from '../
 import { describeOutages } from '../cluster/platform-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
+import { supportInfoSchema } from '../schemas/error.ts'
 import { warnOfDisks } from '../status/disk-warnings.ts'
 
 /** Limits the request body of `/status`, because the endpoint needs no login. */
 export const STATUS_BODY_BYTES_MAX: number = 16 * 1024 * 1024
-
-const supportInfoSchema = z.array(
-  z.strictObject({ label: z.string(), link: z.strictObject({ type: z.string(), value: z.string() }) }),
-)
 
 const welcomeSchema = z.strictObject({
   cid: z.string(),

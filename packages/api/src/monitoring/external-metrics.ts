@@ -1,5 +1,5 @@
 import type { ExternalMetricsRow } from '@waiter/protocol'
-import { parseIsoTime } from '@waiter/services'
+import { isJsonObject, type JsonObject, parseIsoTime } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, leaderOf, requireManager } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -75,10 +75,8 @@ async function requireManagerOfAll(call: ApiCall, parts: ApiParts, rows: readonl
     if (wanted.has(definition.id)) requireManager(call, parts, definition.effective['run-as-user'])
 }
 
-type Fields = Readonly<Record<string, unknown>>
-
 /** @throws WaiterError 400 with the name of the invalid field */
-function parseRows(services: Fields): ExternalMetricsRow[] {
+function parseRows(services: JsonObject): ExternalMetricsRow[] {
   const rows: ExternalMetricsRow[] = []
   for (const [serviceId, instances] of Object.entries(services))
     for (const [instanceId, given] of Object.entries(fieldsOf(instances, serviceId))) {
@@ -105,8 +103,8 @@ function parseRow(serviceId: string, instanceId: string, given: unknown): Extern
   }
 }
 
-function fieldsOf(value: unknown, field: string): Fields {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
+function fieldsOf(value: unknown, field: string): JsonObject {
+  if (isJsonObject(value)) return value
   throw badRequest(`Invalid '${field}' field. Must be an object.`)
 }
 

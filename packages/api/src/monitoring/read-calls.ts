@@ -1,5 +1,5 @@
 import { askRouters } from '@waiter/router'
-import { isPermitted, listLinks, roleTowardsToken } from '@waiter/services'
+import { listLinks, mayChangeToken } from '@waiter/services'
 import { type Call, describeCalls, type StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
 import { tokensOf } from '../status/status-replica.ts'
@@ -63,9 +63,7 @@ async function readCalls(parts: ApiParts, requester: string, tokens: readonly st
   ])
   const mayChange = (token: string): boolean => {
     const known = parts.tokens.find(token)
-    return (
-      known !== undefined && isPermitted('change-token', roleTowardsToken(requester, known, parts.options.entitlements))
-    )
+    return known !== undefined && mayChangeToken(requester, known, parts.options.entitlements)
   }
   const findCaller = (id: string) => {
     const service = overview.findService(id)

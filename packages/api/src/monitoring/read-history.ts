@@ -39,7 +39,7 @@ export async function readHistory(
 /** Lists a token's writes, newest first. */
 async function listWrites(parts: ApiParts, token: string): Promise<DeploymentMark[]> {
   const { inspector } = await parts.overview()
-  const record = await inspector.read(token)
+  const record = await parts.tokenService.readLive(token)
   if (record === undefined)
     throw new WaiterError(`No token is named ${token}`, { code: 'WTR_NO_SUCH_SERVICE', status: 404 })
   return inspector.versionsOf(token, record, record.owner).map(({ record: write, serviceId }) => ({

@@ -1,11 +1,10 @@
 import type { ServiceView } from '@waiter/protocol'
 import { type ServiceRuntime, startFacts, visibleDetails } from '@waiter/router'
+import type { JsonObject } from '@waiter/services'
 import { renderInstance } from '../apps/render-app.ts'
 import { visibleDescription } from '../apps/visible-description.ts'
 import type { SectionRequest } from './section-request.ts'
 import { countsOf, isoOrNull, scaleStateOf } from './state-sections.ts'
-
-type Json = Record<string, unknown>
 
 /**
  * Renders one service's state on this router and on the leader.
@@ -16,7 +15,7 @@ export function renderServiceState(
   runtime: ServiceRuntime | undefined,
   view: ServiceView | undefined,
   request: SectionRequest,
-): Json {
+): JsonObject {
   return {
     'autoscaler-state': view === undefined ? null : autoscalerStateOf(view),
     'interstitial-maintainer-state': { available: runtime?.summary !== undefined, interstitial: null },
@@ -34,7 +33,7 @@ export function renderServiceState(
   }
 }
 
-function autoscalerStateOf(view: ServiceView): Json {
+function autoscalerStateOf(view: ServiceView): JsonObject {
   const { summary, scaling } = view
   return {
     ...countsOf(view),
@@ -45,7 +44,7 @@ function autoscalerStateOf(view: ServiceView): Json {
   }
 }
 
-function responderStateOf(runtime: ServiceRuntime, view: ServiceView | undefined, request: SectionRequest): Json {
+function responderStateOf(runtime: ServiceRuntime, view: ServiceView | undefined, request: SectionRequest): JsonObject {
   const states = runtime.machine.instanceStates()
   const isInsider = request.mayLookInside(runtime.definition.effective)
   const records = (view?.instances ?? []).filter(record => record.endedAtMs === null)
@@ -87,7 +86,7 @@ function responderStateOf(runtime: ServiceRuntime, view: ServiceView | undefined
 }
 
 /** Renders the scheduler's state without the environment, which holds the service's password and the user's `env`. */
-function schedulerStateOf({ definition, summary, instances }: ServiceView, request: SectionRequest): Json {
+function schedulerStateOf({ definition, summary, instances }: ServiceView, request: SectionRequest): JsonObject {
   const isInsider = request.mayLookInside(definition.effective)
   const running = instances.filter(record => record.endedAtMs === null)
   const count = (state: string): number => running.filter(record => record.state === state).length

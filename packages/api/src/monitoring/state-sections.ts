@@ -1,5 +1,6 @@
 import type { ClusterView, ServiceView } from '@waiter/protocol'
 import { askRouters, renderGossip, type TokenWatchers, type UsageRow } from '@waiter/router'
+import type { JsonObject } from '@waiter/services'
 import type { BorrowedUse } from '@waiter/slots'
 import type { ApiParts } from '../api-context.ts'
 import { renderInstance } from '../apps/render-app.ts'
@@ -8,8 +9,6 @@ import { usageOf } from '../operations/answers.ts'
 import type { InstanceWatch } from '../operations/instance-watch.ts'
 import type { SectionRequest } from './section-request.ts'
 import { renderExternalMetrics, renderTokenIndex, renderTrackedInstances } from './tracker-states.ts'
-
-type Json = Record<string, unknown>
 
 /** How long to wait for the routers' usage counters. Healthy routers respond within milliseconds. */
 const USAGE_TIMEOUT_MS = 2_000
@@ -21,7 +20,7 @@ export interface Section {
   readonly include: readonly string[]
   /** If true, the section omits `supported-include-params`, as in the original Waiter. */
   readonly hidesIncludes?: boolean
-  readonly read: (request: SectionRequest) => Json | Promise<Json>
+  readonly read: (request: SectionRequest) => JsonObject | Promise<JsonObject>
 }
 
 /** The watch streams that are open on this router. */
@@ -139,12 +138,12 @@ export async function viewOf(parts: ApiParts, serviceId = ''): Promise<ClusterVi
 }
 
 /** Reads the state of the control nodes. The result is empty if none responds. */
-async function readCluster({ options }: ApiParts): Promise<Json> {
+async function readCluster({ options }: ApiParts): Promise<JsonObject> {
   const view = await options.cluster?.members().catch(() => undefined)
   return view === undefined ? { members: [] } : renderMembers(view)
 }
 
-function readLeader(parts: ApiParts): Json {
+function readLeader(parts: ApiParts): JsonObject {
   const leader = parts.leader()?.leader
   return {
     'leader-id': leader?.leaderId ?? null,
@@ -154,7 +153,7 @@ function readLeader(parts: ApiParts): Json {
   }
 }
 
-function availabilityOf(parts: ApiParts): Json {
+function availabilityOf(parts: ApiParts): JsonObject {
   const known = availableIds(parts)
   return {
     'available-service-ids': known,
@@ -163,7 +162,7 @@ function availabilityOf(parts: ApiParts): Json {
 }
 
 /** Lists the host names that match tokens of several owners. */
-function readHostNames({ tokens }: ApiParts): Json {
+function readHostNames({ tokens }: ApiParts): JsonObject {
   const collisions = [...tokens.nameCollisions()]
   return {
     'collision-count': collisions.length,
@@ -172,7 +171,7 @@ function readHostNames({ tokens }: ApiParts): Json {
 }
 
 /** Reports which services show an interstitial page while they start. */
-function readInterstitials(parts: ApiParts): Json {
+function readInterstitials(parts: ApiParts): JsonObject {
   const { isInitialized, byService } = parts.interstitials.state()
   return {
     interstitial: { 'initialized?': isInitialized, 'service-id->interstitial-promise': byService },
@@ -180,15 +179,15 @@ function readInterstitials(parts: ApiParts): Json {
   }
 }
 
-function suspectsOf({ table }: ApiParts): Json {
+function suspectsOf({ table }: ApiParts): JsonObject {
   const rows = [...table.values()].map(runtime => [runtime.id, runtime.machine.suspectInstances()] as const)
   return Object.fromEntries(rows.filter(([, ids]) => ids.length > 0))
 }
 
 /** Reads the leader's latest scaling decision for every service. */
-async function readAutoscaler(parts: ApiParts): Promise<Json> {
+async function readAutoscaler(parts: ApiParts): Promise<JsonObject> {
   const { services } = await viewOf(parts)
-  const by = (read: (service: ServiceView) => unknown): Json =>
+  const by = (read: (service: ServiceView) => unknown): JsonObject =>
     Object.fromEntries(services.map(service => [service.definition.id, read(service)]))
   return {
     'global-state': by(({ summary }) => ({
@@ -206,7 +205,7 @@ async function readAutoscaler(parts: ApiParts): Promise<Json> {
 }
 
 /** Returns a service's instance counts as the autoscaler sees them. */
-export function countsOf({ instances }: ServiceView): Json {
+export function countsOf({ instances }: ServiceView): JsonObject {
   const expired = instances.filter(record => record.flags.includes('expired') && record.endedAtMs === null)
   const healthy = instances.filter(record => record.state === 'healthy')
   const expiredHealthy = expired.filter(record => record.state === 'healthy').length
@@ -221,9 +220,9 @@ export function countsOf({ instances }: ServiceView): Json {
  * Reports the request slots that this router has lent to or borrowed from other routers. `global-offers` is always
  * zero, because only the original Waiter offers slots that no router has asked for.
  */
-function readBorrowing({ table, options }: ApiParts): Json {
+function readBorrowing({ table, options }: ApiParts): JsonObject {
   const counts = table.exchangeCounts()
-  const render = (uses: readonly BorrowedUse[] = []): Json[] =>
+  const render = (uses: readonly BorrowedUse[] = []): JsonObject[] =>
     uses.map(use => ({
       'router-id': use.routerId,
       'service-id': use.serviceId,
@@ -244,7 +243,7 @@ function readBorrowing({ table, options }: ApiParts): Json {
 }
 
 /** Renders the latest scaling decision with the original Waiter's field names. */
-export function scaleStateOf(scaling: ServiceView['scaling']): Json {
+export function scaleStateOf(scaling: ServiceView['scaling']): JsonObject {
   return {
     'scale-amount': scaling['amount'] ?? 0,
     'scale-to-instances': scaling['scaleTo'] ?? 0,
@@ -253,7 +252,7 @@ export function scaleStateOf(scaling: ServiceView['scaling']): Json {
   }
 }
 
-async function readLaunchMetrics(parts: ApiParts): Promise<Json> {
+async function readLaunchMetrics(parts: ApiParts): Promise<JsonObject> {
   const { services } = await viewOf(parts)
   return {
     'known-service-ids': services.map(({ definition }) => definition.id),
@@ -277,15 +276,15 @@ async function readLaunchMetrics(parts: ApiParts): Promise<Json> {
   }
 }
 
-function instanceCountsOf({ healthy, unhealthy, requested }: ServiceView['summary']): Json {
+function instanceCountsOf({ healthy, unhealthy, requested }: ServiceView['summary']): JsonObject {
   return { healthy, requested, scheduled: healthy + unhealthy }
 }
 
 /** Reports this router's view of the whole cluster. */
-async function readMaintainer(parts: ApiParts, { baseUrl, mayLookInside }: SectionRequest): Promise<Json> {
+async function readMaintainer(parts: ApiParts, { baseUrl, mayLookInside }: SectionRequest): Promise<JsonObject> {
   const { table, options } = parts
   const { services, routers } = await viewOf(parts)
-  const instancesBy = (select: (record: ServiceView['instances'][number]) => boolean): Json =>
+  const instancesBy = (select: (record: ServiceView['instances'][number]) => boolean): JsonObject =>
     Object.fromEntries(
       services.map(({ definition, instances }) => {
         const isInsider = mayLookInside(definition.effective)
@@ -329,7 +328,7 @@ function availableIds({ table }: ApiParts): string[] {
   return table.ids().filter(id => table.statusOf(id).exists)
 }
 
-function routerDetailsOf(routerId: string, httpUrl: string): Json {
+function routerDetailsOf(routerId: string, httpUrl: string): JsonObject {
   const url = new URL(httpUrl)
   return {
     address: url.hostname,
@@ -341,13 +340,11 @@ function routerDetailsOf(routerId: string, httpUrl: string): Json {
 }
 
 /** Queries every router for its per-service counters. They are fetched on demand, not replicated. */
-async function readRouterMetrics(parts: ApiParts, request: SectionRequest): Promise<Json> {
+async function readRouterMetrics(parts: ApiParts, request: SectionRequest): Promise<JsonObject> {
   const { routerId } = parts.options
   const own: [string, Record<string, UsageRow>] = [routerId, usageOf(parts.table)]
   const link = parts.leader()
-  const asked = await (link === undefined
-    ? undefined
-    : askRouters(link, 'usage', null, USAGE_TIMEOUT_MS).catch(() => undefined))
+  const asked = link && (await askRouters(link, 'usage', null, USAGE_TIMEOUT_MS).catch(() => undefined))
   const now = new Date().toISOString()
   const routers = new Map<string, unknown>([own, ...(asked?.answers ?? [])])
   return {
@@ -359,7 +356,7 @@ async function readRouterMetrics(parts: ApiParts, request: SectionRequest): Prom
   }
 }
 
-function readScheduler({ services }: ClusterView): Json {
+function readScheduler({ services }: ClusterView): JsonObject {
   return {
     'supported-include-params': [],
     type: 'ProcessScheduler',

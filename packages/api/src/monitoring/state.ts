@@ -1,9 +1,9 @@
 import { WaiterError } from '@waiter/base'
 import { REQUEST_MESSAGES } from '@waiter/services'
+import { z } from 'zod'
 import { type ApiCall, type ApiParts, baseUrlOf, mayLookInside } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
-import { stateIndexSchema, stateSchema } from '../schemas/state.ts'
 import type { SectionRequest } from './section-request.ts'
 import { renderServiceState } from './service-state.ts'
 import { createSections, viewOf, type Watches } from './state-sections.ts'
@@ -12,6 +12,16 @@ import { createSections, viewOf, type Watches } from './state-sections.ts'
 const SERVICE_ID = /^[a-z0-9-]{1,129}[0-9a-f]{32}$/
 /** The leader's view of an id that no service has lists only the routers. */
 const NO_SERVICE = 'none'
+
+/** The response of `/state/…`: the responding router's id, and its state. */
+const stateSchema = z.strictObject({ 'router-id': z.string(), state: z.looseObject({}) })
+
+/** The response of `/state`, which lists the available sections. */
+const stateIndexSchema = z.strictObject({
+  details: z.record(z.string(), z.string()),
+  'router-id': z.string(),
+  routers: z.record(z.string(), z.string()),
+})
 
 /** `/state`: exposes the internal state of this router and the leader, for debugging. */
 export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: Watches): void {

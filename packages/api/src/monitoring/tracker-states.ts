@@ -1,16 +1,14 @@
 import type { ExternalMetricsRow, ServiceView } from '@waiter/protocol'
 import type { TokenReplica } from '@waiter/router'
 import type { InstanceRecord } from '@waiter/schedulers'
-import { formatIsoTime } from '@waiter/services'
+import { formatIsoTime, type JsonObject } from '@waiter/services'
 import { renderInstance } from '../apps/render-app.ts'
 import type { SectionRequest } from './section-request.ts'
 
-type Json = Record<string, unknown>
-
 /** Renders the parts of `/state/instance-tracker` that `include` selects. */
-export function renderTrackedInstances(services: readonly ServiceView[], request: SectionRequest): Json {
+export function renderTrackedInstances(services: readonly ServiceView[], request: SectionRequest): JsonObject {
   const { include, baseUrl } = request
-  const byId = (state: InstanceRecord['state']): Json =>
+  const byId = (state: InstanceRecord['state']): JsonObject =>
     Object.fromEntries(
       services.flatMap(({ definition, instances }) => {
         const isInsider = request.mayLookInside(definition.effective)
@@ -26,7 +24,7 @@ export function renderTrackedInstances(services: readonly ServiceView[], request
   }
 }
 
-function renderFailures(services: readonly ServiceView[], include: ReadonlySet<string>): Json {
+function renderFailures(services: readonly ServiceView[], include: ReadonlySet<string>): JsonObject {
   const dates = services
     .flatMap(({ instances }) => instances.filter(({ state }) => state === 'failed'))
     .map(({ instanceId, endedAtMs, startedAtMs }) => [instanceId, formatIsoTime(endedAtMs ?? startedAtMs)] as const)
@@ -43,7 +41,7 @@ function renderFailures(services: readonly ServiceView[], include: ReadonlySet<s
 }
 
 /** Renders `token->index` of `/state/token-watch-maintainer`. Every user can read the same data in `/tokens`. */
-export function renderTokenIndex(tokens: TokenReplica): Json {
+export function renderTokenIndex(tokens: TokenReplica): JsonObject {
   return Object.fromEntries(
     [...tokens.entries()].map(([token, { record, etag }]) => [
       token,
@@ -61,7 +59,7 @@ export function renderTokenIndex(tokens: TokenReplica): Json {
 }
 
 /** Renders `external-metrics` of `/state/router-metrics`: the newest report for each service and instance. */
-export function renderExternalMetrics(services: readonly ServiceView[], { mayLookInside }: SectionRequest): Json {
+export function renderExternalMetrics(services: readonly ServiceView[], { mayLookInside }: SectionRequest): JsonObject {
   return Object.fromEntries(
     services.flatMap(({ definition, externalMetrics = [] }) => {
       const reports = externalMetrics.map(row => [

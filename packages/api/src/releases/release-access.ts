@@ -6,11 +6,11 @@ import {
   BUILT_IMAGE,
   isPermitted,
   type JsonObject,
+  listOwnWrites,
+  mayChangeToken,
   roleTowards,
-  roleTowardsToken,
   type TokenRecord,
   tagsOf,
-  writesOf,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import { tokenFailure } from '../writers/token-service.ts'
@@ -40,8 +40,8 @@ export function releasesOf({ options }: Pick<ReleaseParts, 'options'>): ClusterR
  * @throws WaiterError WTR_FORBIDDEN (403) unless the caller may write the token
  */
 export async function ownerForUpload(call: ApiCall, parts: ApiParts, token: string): Promise<string> {
-  const live = await readLive(parts, token)
-  if (live === undefined || mayChange(parts, call.env.requester, live)) return userOf(call)
+  const live = await parts.tokenService.readLive(token)
+  if (live === undefined || mayChangeToken(call.env.requester, live, parts.options.entitlements)) return userOf(call)
   throw new WaiterError(
     `${token} is owned by ${live.owner}; its owner, its editor and administrators may deploy it. ` +
       'Choose another name with --name, or with token in waiter-app.yaml.',
@@ -60,7 +60,7 @@ export async function requireOwnRelease(
   token: string,
   id: ReleaseId,
 ): Promise<ReleaseRecord> {
-  const live = await readLive(parts, token)
+  const live = await parts.tokenService.readLive(token)
   const record = await claimRelease(parts, { requester: call.env.requester, token, live }, id)
   if (record === undefined) throw releaseNotFound(id)
   return record
@@ -94,7 +94,7 @@ export async function requireUsableRelease(
     })
   if (!isReleaseId(release)) return // The validation of the token refuses a malformed id.
   await refuseMisplacedBuild(parts, release, body)
-  const live = await readLive(parts, token)
+  const live = await parts.tokenService.readLive(token)
   const isImage = body['image'] === BUILT_IMAGE
   if (live?.release === release && (live.image === BUILT_IMAGE) === isImage) return
   const details = { token, release }
@@ -106,7 +106,8 @@ export async function requireUsableRelease(
       : `The release was built from a Dockerfile, so image must be ${BUILT_IMAGE}. To run another image, use waiter deploy --image.`
     throw tokenFailure({ status: 400, message, details })
   }
-  if (live !== undefined && listReleases(parts, token, live).includes(release) && mayChange(parts, requester, live))
+  const mayChange = live !== undefined && mayChangeToken(requester, live, parts.options.entitlements)
+  if (mayChange && listReleases(parts, token, live).includes(release))
     throw tokenFailure({ status: 409, message: `This version of ${token} cannot run. ${RELEASE_GONE}`, details })
   const message = `You have not uploaded the release ${release} to this cluster. Upload the folder with waiter deploy.`
   throw tokenFailure({ status: 400, message, details })
@@ -154,7 +155,7 @@ async function claimRelease(
   const { entitlements } = parts.options
   const isOwn = record.owners.some(owner => isPermitted('change-token', roleTowards(requester, owner, entitlements)))
   const isOfToken =
-    live !== undefined && mayChange(parts, requester, live) && listReleases(parts, token, live).includes(id)
+    live !== undefined && mayChangeToken(requester, live, entitlements) && listReleases(parts, token, live).includes(id)
   if (!isOwn && !isOfToken) return undefined
   await releases.renew(id)
   return record
@@ -164,17 +165,6 @@ async function claimRelease(
 function listReleases({ rollouts }: ReleaseParts, token: string, live: TokenRecord): readonly ReleaseId[] {
   const rollout = rollouts.find(token, live)
   const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn ?? []).map(({ write }) => write)]
-  const writes = writesOf(live)
-  const foreign = writes.findIndex(({ owner }) => owner !== live.owner)
-  const own = [...(foreign < 0 ? writes : writes.slice(0, foreign)), ...recorded, ...tagsOf(live).map(tag => tag.write)]
+  const own = [...listOwnWrites(live), ...recorded, ...tagsOf(live).map(tag => tag.write)]
   return own.flatMap(write => (write?.owner === live.owner ? (write.release ?? []) : []))
-}
-
-function mayChange({ options }: ReleaseParts, requester: string, token: TokenRecord): boolean {
-  return isPermitted('change-token', roleTowardsToken(requester, token, options.entitlements))
-}
-
-async function readLive({ tokenService }: ReleaseParts, token: string): Promise<TokenRecord | undefined> {
-  const { record } = await tokenService.read(token)
-  return record?.deleted === true ? undefined : record
 }

@@ -1,4 +1,4 @@
-type Json = { readonly [name: string]: unknown }
+import { isJsonObject, type JsonObject } from '@waiter/services'
 
 /**
  * Aggregates one service's metrics from several routers. Counters and meters are summed, except cluster-wide ones.
@@ -6,7 +6,7 @@ type Json = { readonly [name: string]: unknown }
  *
  * @example aggregateMetrics([{ counters: { total: 1 } }, { counters: { total: 2 } }]) // { counters: { total: 3 } }
  */
-export function aggregateMetrics(parts: readonly Json[]): Record<string, unknown> {
+export function aggregateMetrics(parts: readonly JsonObject[]): Record<string, unknown> {
   const names = new Set(parts.flatMap(part => Object.keys(part)))
   return Object.fromEntries(
     [...names].map(name => [
@@ -29,11 +29,11 @@ function combine(name: string, given: readonly unknown[]): unknown {
   const values = given.filter(value => value !== undefined && value !== null)
   if (values.every(value => typeof value === 'number'))
     return CLUSTER_FIGURES.has(name) ? Math.max(0, ...values) : values.reduce((sum, value) => sum + value, 0)
-  const objects = values.filter(isObject)
+  const objects = values.filter(isJsonObject)
   return objects.every(isHistogram) && objects.length > 0 ? combineHistograms(objects) : aggregateMetrics(objects)
 }
 
-interface Histogram extends Json {
+interface Histogram extends JsonObject {
   readonly count: number
   readonly value: Readonly<Record<string, number>>
 }
@@ -52,10 +52,6 @@ function combineHistograms(parts: readonly Histogram[]): Histogram {
   return { count, value: Object.fromEntries(value) }
 }
 
-function isObject(value: unknown): value is Json {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function isHistogram(value: Json): value is Histogram {
-  return typeof value['count'] === 'number' && isObject(value['value'])
+function isHistogram(value: JsonObject): value is Histogram {
+  return typeof value['count'] === 'number' && isJsonObject(value['value'])
 }

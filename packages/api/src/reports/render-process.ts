@@ -1,12 +1,11 @@
 import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
-
-type Json = Record<string, unknown>
+import type { JsonObject } from '@waiter/services'
 
 const MS_PER_SECOND = 1_000
 
 /** Renders process metrics under the original Waiter's name (`jvm`), where a counterpart exists. */
-export function renderJvm(): Json {
+export function renderJvm(): JsonObject {
   const memory = process.memoryUsage()
   const heap = getHeapStatistics()
   const nonHeap = memory.rss - memory.heapTotal

@@ -1,11 +1,10 @@
 import type { LogHistogram, Meter, ServiceFigures } from '@waiter/router'
-
-type Json = Record<string, unknown>
+import type { JsonObject } from '@waiter/services'
 
 const US_PER_SECOND = 1e6
 
 /** Renders this router's metrics for one service in the format of `/metrics`. */
-export function renderServiceMetrics(runtime: ServiceFigures, nowMs: number): Json {
+export function renderServiceMetrics(runtime: ServiceFigures, nowMs: number): JsonObject {
   const { counts, machine, metrics, summary } = runtime
   const slots = machine.counts()
   const states = machine.instanceStates()

@@ -1,5 +1,9 @@
 import { z } from 'zod'
 
+export const supportInfoSchema: z.ZodType = z.array(
+  z.strictObject({ label: z.string(), link: z.strictObject({ type: z.string(), value: z.string() }) }),
+)
+
 /** The JSON body of an error response. */
 export const errorSchema: z.ZodType = z.strictObject({
   'waiter-error': z.strictObject({
@@ -14,9 +18,7 @@ export const errorSchema: z.ZodType = z.strictObject({
     'service-id': z.string().nullable(),
     'service-owner': z.string().optional(),
     status: z.int().min(400).max(599),
-    'support-info': z.array(
-      z.strictObject({ label: z.string(), link: z.strictObject({ type: z.string(), value: z.string() }) }),
-    ),
+    'support-info': supportInfoSchema,
     timestamp: z.string(),
     title: z.string(),
     uri: z.string(),

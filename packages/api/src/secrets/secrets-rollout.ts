@@ -43,14 +43,14 @@ export class SecretsRollout {
   /** Returns undefined if the token does not exist, or if the leader does not answer. */
   async inspect(): Promise<Before | undefined> {
     const { token } = this.#call
-    const record = await this.#inspector.read(token)
+    const record = await this.#parts.tokenService.readLive(token)
     return record && (await this.#inspector.inspect(token, record, record.owner).catch(error => this.#warn(error)))
   }
 
   /** @param before undefined if nothing needs to start */
   async begin(before: Before | undefined): Promise<Begun> {
     const started = before && (await this.#start(before).catch(error => this.#warn(error)))
-    const record = await this.#inspector.read(this.#call.token)
+    const record = await this.#parts.tokenService.readLive(this.#call.token)
     const replaced = before?.standing.record['secrets-id'] === undefined ? [] : listServingInstances(before)
     return {
       etag: record === undefined ? '' : tokenEtag(record),
@@ -81,7 +81,7 @@ export class SecretsRollout {
   /** Starts the copy of the fallback that the first secret may have written (`addSecretsId`). */
   async #startCopiedFallback(): Promise<void> {
     const { token } = this.#call
-    const copy = (await this.#inspector.read(token))?.previous
+    const copy = (await this.#parts.tokenService.readLive(token))?.previous
     if (copy?.['secrets-id'] === undefined) return
     const { services: config, entitlements } = this.#parts.options
     const resolved = resolveVersion(copy, { token, requester: config.oneUser, config, entitlements })

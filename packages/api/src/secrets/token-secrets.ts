@@ -4,9 +4,8 @@ import { quoteWord, WaiterError } from '@waiter/base'
 import {
   explainExposure,
   findSecretsProblems,
-  isPermitted,
+  mayChangeToken,
   refuseOtherWriter,
-  roleTowardsToken,
   type SecretsRecord,
   STORE_PREFIXES,
   type TokenRecord,
@@ -154,7 +153,7 @@ export class TokenSecrets {
     if (live === undefined || live.deleted === true) throw this.#refusal(404, `Couldn't find token ${token}`)
     const otherWriter = isChange ? refuseOtherWriter(token, live) : undefined
     if (otherWriter !== undefined) throw tokenFailure(otherWriter)
-    if (!isPermitted('change-token', roleTowardsToken(this.#requester, live, options.entitlements)))
+    if (!mayChangeToken(this.#requester, live, options.entitlements))
       throw this.#refusal(
         403,
         `${token} is owned by ${live.owner}; its owner, its editor and administrators may list and change its secrets`,

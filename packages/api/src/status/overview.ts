@@ -1,5 +1,5 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
-import { isPermitted, roleTowardsToken } from '@waiter/services'
+import { mayChangeToken } from '@waiter/services'
 import type { Explanation, ServiceStatus, StatusRow } from '@waiter/status'
 import { warnOfDisks } from './disk-warnings.ts'
 import { NO_LEADER, noLeaderError } from './no-leader.ts'
@@ -78,10 +78,7 @@ export class Overview {
   /** Returns true if the requester is the row's owner or editor, or an administrator. */
   isOwn(requester: string, { name, kind, owner }: Pick<StatusRow, 'name' | 'kind' | 'owner'>): boolean {
     const known = kind === 'token' ? this.#parts.tokens.find(name) : undefined
-    return isPermitted(
-      'change-token',
-      roleTowardsToken(requester, known ?? { owner }, this.#parts.options.entitlements),
-    )
+    return mayChangeToken(requester, known ?? { owner }, this.#parts.options.entitlements)
   }
 
   /** Returns a token's ordinary and pinned services, as of the last refresh. */

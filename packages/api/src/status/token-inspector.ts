@@ -5,7 +5,6 @@ import {
   listVersions,
   mayInspect,
   type RolloutReader,
-  type SuspensionRecord,
   type TokenRecord,
   type TokenVersion,
   type WithdrawalRecord,
@@ -27,6 +26,7 @@ import {
   type TokenStanding,
 } from '@waiter/status'
 import type { ApiOptions } from '../api-options.ts'
+import type { SuspensionService } from '../writers/suspension-service.ts'
 import type { TokenService } from '../writers/token-service.ts'
 
 /** The maximum number of entries in each history list of an explanation. */
@@ -41,15 +41,8 @@ export interface StatusParts {
   readonly tokenService: TokenService
   readonly rollouts: RolloutReader
   readonly withdrawals: { find(token: string): WithdrawalRecord | undefined }
-  readonly suspensions: {
-    find(serviceId: ServiceId): SuspensionRecord | undefined
-    entries(): Iterable<[serviceId: ServiceId, record: SuspensionRecord]>
-  }
+  readonly suspensions: Pick<SuspensionService, 'find' | 'entries'>
   readonly leader: () => LeaderLink | undefined
-}
-
-interface Inspection {
-  readonly details: readonly ServiceDetails[]
 }
 
 /**
@@ -67,12 +60,6 @@ export class TokenInspector {
     const link = this.#parts.leader()
     if (link !== undefined) return link
     throw new WaiterError('this router is still starting', { code: 'WTR_STARTING', status: 503, retryable: true })
-  }
-
-  /** Reads a token. Returns undefined if it does not exist or is deleted. */
-  async read(token: string): Promise<TokenRecord | undefined> {
-    const { record } = await this.#parts.tokenService.read(token)
-    return record?.deleted === true ? undefined : record
   }
 
   /** @param requester matters only if the token runs as the user who sends the request */
@@ -112,31 +99,32 @@ export class TokenInspector {
     token: string,
     record: TokenRecord,
     requester: string,
-  ): Promise<Inspection & { readonly standing: TokenStanding }> {
+  ): Promise<{ readonly details: readonly ServiceDetails[]; readonly standing: TokenStanding }> {
     const versions = this.versionsOf(token, record, requester)
-    const found = await this.#ask([...new Set(versions.flatMap(({ serviceId }) => serviceId ?? []))], token)
-    const services = found.details.map(({ status }) => status)
-    return { ...found, standing: this.standingOf(token, record, versions, services) }
+    const serviceIds = [...new Set(versions.flatMap(({ serviceId }) => serviceId ?? []))]
+    const details = await this.link.explainServices(serviceIds, token)
+    const services = details.map(({ status }) => status)
+    return { details, standing: this.standingOf(token, record, versions, services) }
   }
 
   /** @throws WaiterError WTR_NO_SUCH_SERVICE (404) if no token or service has this name */
   async explain(name: string, requester: string): Promise<Explanation> {
-    const record = await this.read(name)
+    const record = await this.#parts.tokenService.readLive(name)
     if (record === undefined) {
-      const found = await this.#ask([name])
-      const [service] = found.details
+      const details = await this.link.explainServices([name], undefined)
+      const [service] = details
       if (service === undefined)
         throw new WaiterError(`No token or service is named ${name}`, { code: 'WTR_NO_SUCH_SERVICE', status: 404 })
       const shown = this.showServiceTo(requester, service.status)
-      return { status: rowOfService(shown), deployment: null, ...this.#render(found, shown, [name], requester) }
+      return { status: rowOfService(shown), deployment: null, ...this.#render(details, shown, [name], requester) }
     }
-    const { standing, ...found } = await this.inspect(name, record, record.owner)
+    const { standing, details } = await this.inspect(name, record, record.owner)
     const current = [standing.chosen.serviceId, standing.latest.serviceId]
     const shown = this.showTokenTo(requester, standing)
     return {
       status: rowOfToken(shown),
       deployment: deploymentOf(standing),
-      ...this.#render(found, shown, current, requester),
+      ...this.#render(details, shown, current, requester),
     }
   }
 
@@ -172,12 +160,8 @@ export class TokenInspector {
     return { advice: failure.advice, output: isInsider ? failure.output : [] }
   }
 
-  async #ask(serviceIds: readonly ServiceId[], token?: string): Promise<Inspection> {
-    return { details: await this.link.explainServices(serviceIds, token) }
-  }
-
   #render(
-    { details }: Inspection,
+    details: readonly ServiceDetails[],
     subject: TokenStanding | ServiceStatus,
     current: readonly (ServiceId | undefined)[],
     requester: string,

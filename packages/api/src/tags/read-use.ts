@@ -1,4 +1,4 @@
-import { isPermitted, listKnownVersions, roleTowardsToken, type TokenRecord, tagsOf } from '@waiter/services'
+import { listKnownVersions, mayChangeToken, type TokenRecord, tagsOf } from '@waiter/services'
 import { describeVersions, type StatusRow, type UseFacts, type VersionStatus } from '@waiter/status'
 import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Overview } from '../status/overview.ts'
@@ -13,9 +13,8 @@ export async function readUse(
   token: string,
   record: TokenRecord,
 ): Promise<Omit<UseFacts, 'services'>> {
-  const role = roleTowardsToken(call.env.requester, record, parts.options.entitlements)
   const use = await parts.versionUse.read(token, record)
-  return { token, record, use, showsCallers: isPermitted('change-token', role) }
+  return { token, record, use, showsCallers: mayChangeToken(call.env.requester, record, parts.options.entitlements) }
 }
 
 /** Adds their versions to the rows of those tokens that have a tag, or whose callers have named a version. */

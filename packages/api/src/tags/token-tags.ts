@@ -4,10 +4,10 @@ import {
   endTag,
   findReplaced,
   findUnmetCondition,
-  isPermitted,
   isSingleInstance,
   type JsonObject,
   listReplaced,
+  mayChangeToken,
   type PreviousToken,
   parseTokenBody,
   planPromotion,
@@ -15,7 +15,6 @@ import {
   refuseMigration,
   refuseOtherWriter,
   resolveVersion,
-  roleTowardsToken,
   setTag,
   type TagWish,
   type TokenRecord,
@@ -173,16 +172,15 @@ export class TokenTags {
   }
 
   async #read(): Promise<TokenRecord> {
-    const { record } = await this.#parts.tokenService.read(this.#token)
-    if (record === undefined || record.deleted === true) throw this.#refusal(404, `Couldn't find token ${this.#token}`)
+    const record = await this.#parts.tokenService.readLive(this.#token)
+    if (record === undefined) throw this.#refusal(404, `Couldn't find token ${this.#token}`)
     return record
   }
 
   #requireWriter(record: TokenRecord): TokenRecord {
     const otherWriter = refuseOtherWriter(this.#token, record)
     if (otherWriter !== undefined) throw tokenFailure(otherWriter)
-    const role = roleTowardsToken(this.#call.env.requester, record, this.#parts.options.entitlements)
-    if (isPermitted('change-token', role)) return record
+    if (mayChangeToken(this.#call.env.requester, record, this.#parts.options.entitlements)) return record
     const who = 'its owner, its editor and administrators may do this'
     throw this.#refusal(403, `${this.#token} is owned by ${record.owner}; ${who}`)
   }

@@ -113,7 +113,7 @@ export class TokenTasks {
     const { services: config, entitlements } = this.#parts.options
     const context = { token, requester: this.#requester, config, entitlements }
     const inspector = new TokenInspector(this.#parts)
-    const record = await inspector.read(token)
+    const record = await this.#parts.tokenService.readLive(token)
     if (record === undefined)
       throw tokenFailure({ status: 404, message: `Couldn't find token ${token}`, details: { token } })
     const object = objectOfToken(token, record)

@@ -34,8 +34,8 @@ export function addTokenDemandRoute(endpoints: Endpoints, parts: ApiParts): void
     },
     async ({ call, query: { token, 'since-secs': seconds = DAY_SECS } }) => {
       if (!token) throw badRequest('Name a token: /token-demand?token=…')
-      const { record } = await parts.tokenService.read(token)
-      if (record === undefined || record.deleted === true)
+      const record = await parts.tokenService.readLive(token)
+      if (record === undefined)
         throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_TOKEN_REFUSED', status: 404 })
       const demand = await leaderOf(parts).readDemand(token, seconds, call.env.requester)
       const iso = (ms: number): string => new Date(ms).toISOString()

@@ -112,6 +112,12 @@ export class TokenService {
     return { record, version: entry.version }
   }
 
+  /** Reads a token. Returns undefined if it does not exist or is deleted. */
+  async readLive(name: string): Promise<TokenRecord | undefined> {
+    const { record } = await this.read(name)
+    return record?.deleted === true ? undefined : record
+  }
+
   /** Decides a write without making it. */
   async check(input: PostInput): Promise<Result<TokenPostDecision, TokenError>> {
     const objectNamespaces = await this.#readObjectNamespaces()
