@@ -1,6 +1,6 @@
-import type { Clock, Logger } from '@waiter/base'
 import type { PlatformBuilds, TaskRunner } from '@waiter/schedulers'
 import type { ApiClient } from './api/api-client.ts'
+import type { LeaderContext } from './context.ts'
 import type { TaskPods } from './state/task-pods.ts'
 import type { Times } from './times.ts'
 import type { ReplicaSetsOptions } from './write/replica-sets.ts'
@@ -10,11 +10,8 @@ export type LoadTasks = (context: TaskContext) => Promise<OpenTasks>
 
 export type OpenTasks = (parts: PodParts) => { readonly tasks: TaskRunner; readonly builds: PlatformBuilds }
 
-export interface TaskContext {
+export interface TaskContext extends LeaderContext {
   readonly platform: string
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /** The parts of the driver with which a task gets a pod like those of its service. */

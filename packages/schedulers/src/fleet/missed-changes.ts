@@ -1,15 +1,13 @@
-import type { Clock, Logger, ServiceId } from '@waiter/base'
+import type { ServiceId } from '@waiter/base'
 import type { Fence } from '../scheduler.ts'
 import type { HostFollower } from './host-follower.ts'
+import type { PlacementOptions } from './placement.ts'
 
 /** The limit on the deletions that are kept for an unreachable host which is not known to run those services. */
 const FORGOTTEN_MAX = 10_000
 const DELETE_RETRY_MS = 1_000
 
-interface Parts {
-  readonly followers: ReadonlyMap<string, HostFollower>
-  readonly clock: Clock
-  readonly log: Logger
+interface Parts extends Pick<PlacementOptions, 'followers' | 'clock' | 'log'> {
   fence(): Fence | undefined
   isStopped(): boolean
 }

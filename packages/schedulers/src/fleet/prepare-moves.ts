@@ -1,19 +1,13 @@
-import type { Clock, Logger, ServiceId } from '@waiter/base'
+import type { ServiceId } from '@waiter/base'
 import { isSingleInstance, type ServiceDefinition } from '@waiter/services'
 import { waitAtMost } from '../clock.ts'
-import type { FleetView } from './fleet-view.ts'
+import type { FleetLimitOptions } from './fleet-limit.ts'
 import type { HostFollower } from './host-follower.ts'
-import type { Placement } from './placement.ts'
 
 /** A move begins after this time even without the code, because a host that stops waits only for `move-timeout-ms`. */
 const PREFETCH_MS_MAX = 10_000
 
-export interface MoveParts {
-  readonly followers: ReadonlyMap<string, HostFollower>
-  readonly placement: Placement
-  readonly view: Pick<FleetView, 'describe'>
-  readonly clock: Clock
-  readonly log: Logger
+export interface MoveParts extends Pick<FleetLimitOptions, 'followers' | 'placement' | 'view' | 'clock' | 'log'> {
   /** Called when the instances of a service may begin to move. */
   readonly onReady: (from: HostFollower, id: ServiceId) => void
 }

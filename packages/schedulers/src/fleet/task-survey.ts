@@ -1,17 +1,13 @@
-import { type Clock, type Logger, sleep, WorkQueue } from '@waiter/base'
+import { sleep, WorkQueue } from '@waiter/base'
 import type { NotedTask } from '@waiter/services'
 import type { HostTasks } from '../tasks.ts'
-import type { HostFollower } from './host-follower.ts'
+import type { PlacementOptions } from './placement.ts'
 
 const HOSTS_AT_ONCE = 64
 /** How long a new leader waits for the answers. A host that hangs must not keep all single instances from starting. */
 const ANSWER_MS_MAX = 3_000
 
-interface TaskSurveyOptions {
-  readonly followers: ReadonlyMap<string, HostFollower>
-  readonly clock: Clock
-  readonly log: Logger
-}
+type TaskSurveyOptions = Pick<PlacementOptions, 'followers' | 'clock' | 'log'>
 
 /** Asks the hosts which tasks they run, because the store may have lost its records of them. */
 export class TaskSurvey {

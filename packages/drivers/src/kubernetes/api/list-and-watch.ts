@@ -1,7 +1,6 @@
-import { type CancelTimer, type Clock, type Millis, sleep } from '@waiter/base'
+import { type CancelTimer, type Millis, sleep } from '@waiter/base'
 import { computeRetryDelayMs, readLines } from '@waiter/schedulers/driver'
-import type { Times } from '../times.ts'
-import type { ApiClient } from './api-client.ts'
+import type { ApiContext } from '../context.ts'
 import { ApiError, hasStatus } from './api-error.ts'
 import type { KubeObject, ObjectList, Status } from './objects.ts'
 
@@ -11,12 +10,9 @@ const PAGE_OBJECTS_MAX = 250
 const WATCH_MS_MIN = 1_000
 const EXPIRED = 410
 
-export interface ListAndWatchOptions<T extends KubeObject> {
-  readonly api: ApiClient
+export interface ListAndWatchOptions<T extends KubeObject> extends Pick<ApiContext, 'api' | 'times' | 'clock'> {
   readonly path: string
   readonly labelSelector: string
-  readonly times: Times
-  readonly clock: Clock
   /** Called for an added or changed object. If it comes from a list, `listedAtMs` is the start time of that list. */
   onChange(object: T, listedAtMs?: Millis): void
   onDeleted(uid: string): void

@@ -1,9 +1,8 @@
-import type { CancelTimer, Clock, Logger, Millis } from '@waiter/base'
-import type { ApiClient } from '../api/api-client.ts'
+import type { CancelTimer, Millis } from '@waiter/base'
 import { hasStatus, unlessGone } from '../api/api-error.ts'
 import { ListAndWatch } from '../api/list-and-watch.ts'
 import { collectionPath, objectPath } from '../api/paths.ts'
-import type { Times } from '../times.ts'
+import type { ApiContext } from '../context.ts'
 import {
   decideName,
   type NameSpec,
@@ -13,16 +12,11 @@ import {
   type ServiceFacts,
 } from './decide-name.ts'
 
-export interface NamespaceNamesOptions {
-  readonly api: ApiClient
+export interface NamespaceNamesOptions extends ApiContext {
   readonly namespace: string
   readonly spec: NameSpec
   /** The names that tokens have in this namespace now. Call `review` when one is added or removed. */
   readonly wanted: ReadonlySet<string>
-  readonly times: Times
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
   /** Rejects if this node does not lead any more. */
   confirmTerm(): Promise<void>
 }

@@ -1,8 +1,7 @@
-import { BoundedMap, type Clock, type Logger, type Millis } from '@waiter/base'
-import type { ApiClient } from '../api/api-client.ts'
+import { BoundedMap, type Millis } from '@waiter/base'
 import { hasStatus } from '../api/api-error.ts'
 import { ListAndWatch } from '../api/list-and-watch.ts'
-import type { Times } from '../times.ts'
+import type { ApiContext } from '../context.ts'
 import { type KnownObject, objectsPath, readObject, type WaiterToken } from './object-api.ts'
 
 /** Further objects get neither a token nor a status until there is room. */
@@ -11,12 +10,7 @@ export const OBJECTS_MAX = 100_000
 /** The limit on remembered deletions. An older one is confirmed by a call to the API. */
 const DELETIONS_MAX = 10_000
 
-export interface ObjectCacheOptions {
-  readonly api: ApiClient
-  readonly times: Times
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
+export interface ObjectCacheOptions extends ApiContext {
   /** Returns true if this platform has written the token. The limits do not apply to the object of such a token. */
   hasToken(token: string): boolean
   onChange(token: string): void

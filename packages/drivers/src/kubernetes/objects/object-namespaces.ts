@@ -1,28 +1,20 @@
-import { type Clock, type LeaderStore, LeaderWriter, type Logger, type Millis } from '@waiter/base'
+import { type LeaderStore, LeaderWriter, type Millis } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { NamespacesRecord } from '@waiter/services/objects'
 import type { ApiClient } from '../api/api-client.ts'
 import { ListAndWatch } from '../api/list-and-watch.ts'
 import type { KubeObject, ObjectList } from '../api/objects.ts'
-import type { CurrentPolicy } from '../spec/current-policy.ts'
-import type { Times } from '../times.ts'
+import type { PolicyContext } from '../context.ts'
 
 const NAMESPACES_PATH = '/api/v1/namespaces'
 /** Each namespace costs four watches. */
 export const SELECTED_NAMESPACES_MAX = 1_000
 
-export interface ObjectNamespacesOptions {
-  readonly api: ApiClient
-  readonly policy: CurrentPolicy
+export interface ObjectNamespacesOptions extends PolicyContext {
   /** If absent, routers and the next leader do not learn the namespaces. */
   readonly store?: LeaderStore | undefined
-  readonly platform: string
   /** A label selector of Kubernetes. If absent, Waiter does not list namespaces. */
   readonly namespaceSelector?: string | undefined
-  readonly times: Times
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /**

@@ -1,13 +1,4 @@
-import {
-  alignPause,
-  type Clock,
-  type Logger,
-  type Millis,
-  type ServiceId,
-  sleep,
-  WaiterError,
-  WorkQueue,
-} from '@waiter/base'
+import { alignPause, type Millis, type ServiceId, sleep, WaiterError, WorkQueue } from '@waiter/base'
 import {
   isSingleInstance,
   type JsonObject,
@@ -45,12 +36,10 @@ import {
   readListedSteps,
   STATUS_GAP_MS,
 } from '@waiter/status/objects'
-import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasStatus } from '../api/api-error.ts'
+import type { PolicyContext } from '../context.ts'
 import { renderStepOutput } from '../output/render-output.ts'
 import { findDenial } from '../spec/access.ts'
-import type { CurrentPolicy } from '../spec/current-policy.ts'
-import type { Times } from '../times.ts'
 import { keepTags } from './keep-tags.ts'
 import { fetchObject, isDefinitionIntact, type KnownObject, writeEvent, writeStatus } from './object-api.ts'
 import { ObjectCache } from './object-cache.ts'
@@ -60,21 +49,14 @@ const NEVER = Number.POSITIVE_INFINITY
 const NEXT_ROUND = 0
 const TOKENS_AT_ONCE = 8
 
-export interface ObjectReconcilerOptions {
-  readonly api: ApiClient
+export interface ObjectReconcilerOptions extends PolicyContext {
   readonly tokens: ObjectTokens
-  readonly policy: CurrentPolicy
-  readonly platform: string
   readonly tunesObjects?: boolean | undefined
   readonly extraPodFields?: readonly string[] | undefined
   /** Returns the last output of these services' ended pods. */
   readOutput(serviceIds: readonly ServiceId[]): string
   /** Absent if Waiter may not list namespaces. */
   readonly isNamespaceGone?: ((namespace: string) => Promise<boolean>) | undefined
-  readonly times: Times
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /** The reconciler's cached state of one token. A new leader starts without it. */

@@ -1,6 +1,7 @@
-import { BoundedMap, type Clock, type InstanceId, type Logger, type ServiceId } from '@waiter/base'
+import { BoundedMap, type InstanceId, type ServiceId } from '@waiter/base'
 import type { InstanceRef, OutputSource } from '@waiter/schedulers'
 import type { ApiClient } from '../api/api-client.ts'
+import type { LeaderContext } from '../context.ts'
 import type { PodFacts, Run, RunEnd } from '../state/read-pod.ts'
 import { isPrevious, type PodRun, readContainerLog } from './read-container-log.ts'
 
@@ -27,11 +28,8 @@ interface Kept extends OutputSource {
   tail: Tail | undefined
 }
 
-export interface LastOutputOptions {
+export interface LastOutputOptions extends LeaderContext {
   readonly api: ApiClient
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /**

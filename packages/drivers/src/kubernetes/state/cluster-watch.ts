@@ -1,26 +1,17 @@
-import { alignPause, type Clock, type Logger, sleep } from '@waiter/base'
+import { alignPause, sleep } from '@waiter/base'
 import { type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
-import type { ApiClient } from '../api/api-client.ts'
 import { hasStatus } from '../api/api-error.ts'
 import { ListAndWatch, type ListAndWatchOptions } from '../api/list-and-watch.ts'
 import type { KubeObject, Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES, collectionPath, type Resource } from '../api/paths.ts'
+import type { PolicyContext } from '../context.ts'
 import { listWatchedNamespaces } from '../spec/access.ts'
-import type { CurrentPolicy } from '../spec/current-policy.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
-import type { Times } from '../times.ts'
 import type { ClusterCache } from './cluster-cache.ts'
 
-export interface ClusterWatchOptions {
-  readonly api: ApiClient
+export interface ClusterWatchOptions extends PolicyContext {
   readonly cache: ClusterCache
-  readonly policy: CurrentPolicy
   readonly clusterName: string
-  readonly platform: string
-  readonly times: Times
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
   /** Makes a cheap API call to check that the API server is available. */
   heartbeat(): Promise<void>
   /** Called when every watched namespace has been listed. */

@@ -1,8 +1,9 @@
-import { type Clock, Conditions, type Logger, WorkQueue } from '@waiter/base'
+import { Conditions, WorkQueue } from '@waiter/base'
 import type { NotedTask } from '@waiter/services'
 import { unlessGone } from '../api/api-error.ts'
 import type { Pod } from '../api/objects.ts'
 import { objectPath } from '../api/paths.ts'
+import type { LeaderContext } from '../context.ts'
 import { allowsNamespace } from '../spec/access.ts'
 import { linksSecretName, secretName } from '../spec/names.ts'
 import { hasCommandEnded, type TaskPod } from '../state/task-pods.ts'
@@ -16,12 +17,11 @@ import type { PodTaskRecords } from './task-records.ts'
 const TASKS_AT_ONCE = 8
 const SETTLE_MS_MAX = 10_000
 
-export interface PodSurveyOptions extends Pick<PodParts, 'api' | 'taskPods' | 'confirmTerm' | 'specOptions'> {
+export interface PodSurveyOptions
+  extends Pick<PodParts, 'api' | 'taskPods' | 'confirmTerm' | 'specOptions'>,
+    LeaderContext {
   readonly records: PodTaskRecords
   readonly follower: TaskFollower
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /**

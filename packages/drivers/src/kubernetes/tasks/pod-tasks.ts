@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX } from '@waiter/applications'
-import type { Clock, WaiterError } from '@waiter/base'
+import type { WaiterError } from '@waiter/base'
 import { type StepHistory, schedulerError, type TaskRunner } from '@waiter/schedulers'
 import {
   type KeptFiles,
@@ -18,13 +18,12 @@ import {
   type TaskReport,
 } from '@waiter/services'
 import { TaskLog } from '../../tasks/task-log.ts'
-import type { ApiClient } from '../api/api-client.ts'
 import { namespaceOf, objectOfService } from '../spec/access.ts'
 import { chooseImage } from '../spec/choose-image.ts'
 import { renderLinkKeys } from '../spec/link-fields.ts'
 import { secretName } from '../spec/names.ts'
 import { assertRunsAsPods, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
-import type { ReplicaSetsOptions } from '../write/replica-sets.ts'
+import type { PodParts, TaskContext } from '../task-port.ts'
 import { hasSecrets } from '../write/service-secrets.ts'
 import type { PodKeeperCall } from './in-pod/protocol.ts'
 import { callPodKeeper } from './keeper-client.ts'
@@ -43,16 +42,11 @@ const STORING_MS_MAX = 2_000
 /** A reader learns this often why a pod does not run yet. */
 const PREPARING_MS_MAX = 2_000
 
-export interface PodTasksOptions
-  extends Pick<ReplicaSetsOptions, 'specOptions' | 'readSecrets' | 'findStepFiles' | 'pins' | 'claims'> {
-  readonly platform: string
-  readonly api: ApiClient
+export interface PodTasksOptions extends PodParts, TaskContext {
   readonly records: PodTaskRecords
   readonly follower: TaskFollower
   readonly files: TaskFiles
   readonly survey: PodSurvey
-  readonly clock: Clock
-  readonly signal: AbortSignal
 }
 
 /** The options and secrets that a task's pod gets besides its order. */

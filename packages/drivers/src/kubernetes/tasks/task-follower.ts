@@ -1,13 +1,12 @@
 import { isObjectTask, TASK_ENDS } from '@waiter/applications'
-import { type Clock, type Logger, type Millis, sleep, WorkQueue } from '@waiter/base'
+import { type Millis, sleep, WorkQueue } from '@waiter/base'
 import { APP_CONTAINER, type TaskReport, type TaskState } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
-import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasStatus, unlessGone } from '../api/api-error.ts'
 import type { KubeEvent, ObjectList, Pod } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
+import type { ApiContext } from '../context.ts'
 import { readEventTrouble, type Trouble } from '../state/trouble.ts'
-import type { Times } from '../times.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
 import { giveUpPod } from './give-up-pod.ts'
 import { findContainerEnd, hasKeeperEnded, isKeeperRunning, judgeStart, POD_START_MS_MAX } from './judge-task-pod.ts'
@@ -28,13 +27,8 @@ const EXIT_KILLED = 137
 const REASON_READS_MAX = 5
 const TASKS_AT_ONCE = 2_000
 
-export interface TaskFollowerOptions {
-  readonly api: ApiClient
+export interface TaskFollowerOptions extends ApiContext {
   readonly records: PodTaskRecords
-  readonly times: Times
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /** Tries to create a task's pod. @returns why the task must wait, or undefined if it has its pod or its end */

@@ -1,10 +1,11 @@
-import { type Clock, Conditions, type LeaderStore, LeaderWriter, type Logger, type Millis } from '@waiter/base'
+import { Conditions, type LeaderStore, LeaderWriter, type Millis } from '@waiter/base'
 import { KeyedLock } from '@waiter/schedulers/driver'
 import { type KeptFiles, type SecretSealer, STORE_PREFIXES } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
 import type { TaskLogCopy } from '../../tasks/task-log.ts'
 import type { Pod } from '../api/objects.ts'
 import type { ObjectName } from '../api/paths.ts'
+import type { LeaderContext } from '../context.ts'
 import { ANNOTATIONS } from '../spec/names.ts'
 
 /** About this much of the end of a task's output outlives its pod. */
@@ -44,14 +45,10 @@ export function hasFilesToTake({ pod, files, end }: PodTask): boolean {
   return pod !== undefined && files === 'wanted' && end?.kind === 'ended' && end.exitCode === 0
 }
 
-export interface PodTaskRecordsOptions {
+export interface PodTaskRecordsOptions extends LeaderContext {
   readonly store: LeaderStore
   readonly sealer: SecretSealer
   readonly platform: string
-  readonly clock: Clock
-  /** Aborts when this node stops leading. */
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /** The records of one platform's tasks. Only the leader writes them, so it reads them once. */

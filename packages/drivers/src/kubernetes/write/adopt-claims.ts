@@ -1,5 +1,5 @@
 // Gives the claims of tokens their records back after a loss of the store, so that users can list and remove them.
-import { type Clock, type Logger, type Millis, md5, sleep } from '@waiter/base'
+import { type Millis, md5, sleep } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
   type DataRecord,
@@ -10,14 +10,12 @@ import {
   nameVolumePlace,
   parseIsoTime,
 } from '@waiter/services'
-import type { ApiClient } from '../api/api-client.ts'
 import { hasStatus } from '../api/api-error.ts'
 import type { KubeObject, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
+import type { PolicyContext } from '../context.ts'
 import { allowsNamespace, listWatchedNamespaces } from '../spec/access.ts'
-import type { CurrentPolicy } from '../spec/current-policy.ts'
 import { ANNOTATIONS, LABELS, labelValue } from '../spec/names.ts'
-import type { Times } from '../times.ts'
 
 const PAGE_CLAIMS_MAX = 500
 /** The users of a namespace can write claims too, so the number and the size of the records are limited. */
@@ -25,16 +23,9 @@ const ADOPTED_MAX = 10_000
 const NAME_CHARS_MAX = 256
 const UNIQUE_CHARS = 12
 
-interface AdoptionOptions {
-  readonly api: ApiClient
+interface AdoptionOptions extends PolicyContext {
   readonly records: VolumeRecords
-  readonly policy: CurrentPolicy
-  readonly platform: string
   readonly clusterName: string
-  readonly clock: Clock
-  readonly times: Times
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 /** Lists the claims now and then, until the signal aborts. It changes nothing in Kubernetes. */

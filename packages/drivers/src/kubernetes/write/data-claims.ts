@@ -1,4 +1,4 @@
-import { BoundedMap, type Clock, type Logger, type Millis, WaiterError } from '@waiter/base'
+import { BoundedMap, type Millis, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError, type VolumeRecords } from '@waiter/schedulers'
 import { KeyedLock } from '@waiter/schedulers/driver'
 import {
@@ -14,17 +14,15 @@ import {
   readVolumePlace,
   type ServiceDefinition,
 } from '@waiter/services'
-import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasReason, hasStatus, unlessGone } from '../api/api-error.ts'
 import type { KubeObject } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
+import type { PolicyContext } from '../context.ts'
 import { namespaceOf, objectOfService } from '../spec/access.ts'
-import type { CurrentPolicy } from '../spec/current-policy.ts'
 import { ANNOTATIONS, LABELS, labelValue } from '../spec/names.ts'
 import type { ClusterCache } from '../state/cluster-cache.ts'
 import { activePods, isPlaced, type KubeService } from '../state/kube-service.ts'
 import { lacksClaim } from '../state/single-wait.ts'
-import type { Times } from '../times.ts'
 import { readCreatedAt } from './adopt-claims.ts'
 import type { Pods } from './pods.ts'
 
@@ -41,19 +39,12 @@ export interface ClaimSettings {
   readonly records: VolumeRecords
 }
 
-export interface DataClaimsOptions {
+export interface DataClaimsOptions extends PolicyContext {
   /** If undefined, no service gets a data directory. */
   readonly data: ClaimSettings | undefined
-  readonly api: ApiClient
   readonly cache: ClusterCache
   readonly pods: Pods
-  readonly policy: CurrentPolicy
-  readonly platform: string
   readonly clusterName: string
-  readonly clock: Clock
-  readonly times: Times
-  readonly signal: AbortSignal
-  readonly log: Logger
   /** Says whether a namespace has been deleted. It is undefined if Waiter may not list namespaces. */
   readonly isGone: ((namespace: string) => Promise<boolean>) | undefined
   /** Throws if this leader is deposed. */

@@ -1,13 +1,10 @@
-import { type Clock, type LeaderStore, LeaderWriter, type Logger, type ServiceId } from '@waiter/base'
+import { type LeaderStore, LeaderWriter, type ServiceId } from '@waiter/base'
 import { listObsoletePins, needsRenewal, type PinRecord, type Pins, pinPrefixOf } from '../../images/pins.ts'
+import type { LeaderContext } from '../context.ts'
 
-export interface PinRecordsOptions {
+export interface PinRecordsOptions extends LeaderContext {
   readonly store: LeaderStore
   readonly platform: string
-  readonly clock: Clock
-  /** Aborts when this node stops leading. */
-  readonly signal: AbortSignal
-  readonly log: Logger
   readonly recordsMax?: number
 }
 

@@ -1,10 +1,10 @@
-import { alignPause, type Logger, type Millis, sleep, type Term } from '@waiter/base'
+import { alignPause, type Millis, sleep, type Term } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
 import { computeRetryDelayMs, type KeyedLock } from '@waiter/schedulers/driver'
 import { ordinaryIdOf } from '@waiter/services'
-import type { ApiClient } from '../api/api-client.ts'
 import type { KubeEvent, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
+import type { ApiContext } from '../context.ts'
 import { ANNOTATIONS } from '../spec/names.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
 import {
@@ -37,8 +37,7 @@ const PIN_DELETIONS_MAX = 20
 const RENEWALS_MAX = 20
 const RENEWAL_PAUSE_MS = 60_000
 
-export interface UpkeepOptions extends Omit<RetriesOptions, 'unrestrict'> {
-  readonly api: ApiClient
+export interface UpkeepOptions extends Omit<RetriesOptions, 'unrestrict'>, ApiContext {
   readonly watch: ClusterWatch
   /** Undefined if images are not pinned. */
   readonly pins: PinRecords | undefined
@@ -46,8 +45,6 @@ export interface UpkeepOptions extends Omit<RetriesOptions, 'unrestrict'> {
   readonly claims: DataClaims
   readonly lock: KeyedLock
   readonly term: Term
-  readonly signal: AbortSignal
-  readonly log: Logger
 }
 
 type Task = () => Promise<void>
