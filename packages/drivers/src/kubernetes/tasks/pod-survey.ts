@@ -8,7 +8,7 @@ import { allowsNamespace } from '../spec/access.ts'
 import { linksSecretName, secretName } from '../spec/names.ts'
 import { hasCommandEnded, type TaskPod } from '../state/task-pods.ts'
 import type { PodParts } from '../task-port.ts'
-import { ServiceSecrets } from '../write/service-secrets.ts'
+import { deleteSecrets } from '../write/service-secrets.ts'
 import { limitPodAgeMs } from './give-up-pod.ts'
 import type { TaskFollower } from './task-follower.ts'
 import { isPodNameOf } from './task-pod-spec.ts'
@@ -106,8 +106,7 @@ export class PodSurvey {
       await confirmTerm()
       // The Secret goes first, because only the pod leads to it.
       const spec = JSON.stringify(pod.spec)
-      if ([secretName, linksSecretName].some(nameOf => spec.includes(nameOf(name))))
-        await new ServiceSecrets(api).delete(seen)
+      if ([secretName, linksSecretName].some(nameOf => spec.includes(nameOf(name)))) await deleteSecrets(api, seen)
       await follower.deletePod(seen)
       log.warn({ task: id, namespace, name }, 'deleted the pod of a task that the store did not know')
     })

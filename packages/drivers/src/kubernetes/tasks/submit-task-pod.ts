@@ -6,7 +6,7 @@ import { collectionPath, objectPath } from '../api/paths.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
 import type { ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import { findLimitRanges } from '../write/limit-ranges.ts'
-import { hasSecrets, type PodSecrets, ServiceSecrets } from '../write/service-secrets.ts'
+import { deleteSecrets, hasSecrets, type PodSecrets, writeSecrets } from '../write/service-secrets.ts'
 import { createTaskPod, type TaskPodOrder } from './task-pod-spec.ts'
 
 const RESTRICTED = /violates PodSecurity "restricted/
@@ -23,15 +23,14 @@ export async function submitTaskPod(
   values: PodSecrets,
 ): Promise<void> {
   if (!hasSecrets(values)) return void (await createFittingPod(api, order, options))
-  const secrets = new ServiceSecrets(api)
   const owner = { ...order.pod, labels: { [LABELS.cluster]: labelValue(options.clusterName), [LABELS.task]: order.id } }
-  await secrets.write(owner, values)
+  await writeSecrets(api, owner, values)
   const { metadata } = await createFittingPod(api, order, options).catch(async error => {
-    if (hasStatus(error, 403)) await secrets.delete(owner)
+    if (hasStatus(error, 403)) await deleteSecrets(api, owner)
     throw error
   })
   // The task can run without this write, and its end deletes the Secret anyway.
-  await secrets.write(owner, values, metadata.uid, 'Pod').catch(() => undefined)
+  await writeSecrets(api, owner, values, metadata.uid, 'Pod').catch(() => undefined)
 }
 
 async function createFittingPod(api: ApiClient, order: TaskPodOrder, options: ReplicaSetSpecOptions): Promise<Pod> {

@@ -7,7 +7,7 @@ import type { KubeEvent, ObjectList, Pod } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import type { ApiContext } from '../context.ts'
 import { readEventTrouble, type Trouble } from '../state/trouble.ts'
-import { ServiceSecrets } from '../write/service-secrets.ts'
+import { deleteSecrets } from '../write/service-secrets.ts'
 import { giveUpPod } from './give-up-pod.ts'
 import { findContainerEnd, hasKeeperEnded, isKeeperRunning, judgeStart, POD_START_MS_MAX } from './judge-task-pod.ts'
 import { callPodKeeper, greetPodKeeper } from './keeper-client.ts'
@@ -218,7 +218,7 @@ export class TaskFollower {
   async remove({ pod }: PodTask): Promise<void> {
     if (pod === undefined) return
     try {
-      if (pod.hasSecret) await new ServiceSecrets(this.#options.api).delete(pod)
+      if (pod.hasSecret) await deleteSecrets(this.#options.api, pod)
     } finally {
       await this.deletePod(pod)
     }

@@ -22,7 +22,7 @@ import { renderLeader, type SetFacts, type TemplateImage } from '../state/read-r
 import type { DataClaims } from './data-claims.ts'
 import { sizeInitContainers } from './limit-ranges.ts'
 import type { PinRecords } from './pin-records.ts'
-import { hasSecrets, type PodSecrets, ServiceSecrets } from './service-secrets.ts'
+import { deleteSecrets, hasSecrets, type PodSecrets, writeSecrets } from './service-secrets.ts'
 
 /**
  * The retry limit for write conflicts. It is high, because the ReplicaSet controller writes the status whenever a pod
@@ -63,14 +63,12 @@ export interface SetChange {
 /** Writes ReplicaSets. Each change is a compare-and-set on the resource version, and records the leader's term. */
 export class ReplicaSets {
   readonly #options: ReplicaSetsOptions
-  readonly #secrets: ServiceSecrets
   /** The files of its release step that this leader has put into the template of a service. */
   readonly #stepFiles = new WeakMap<KubeService, string>()
   #lacksSleepHooks = false
 
   constructor(options: ReplicaSetsOptions) {
     this.#options = options
-    this.#secrets = new ServiceSecrets(options.api)
   }
 
   create(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
@@ -78,20 +76,20 @@ export class ReplicaSets {
   }
 
   async #createWithSecret(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
-    const { cache, claims, readSecrets } = this.#options
+    const { api, cache, claims, readSecrets } = this.#options
     const opened = await readSecrets?.(definition)
     const wanted = await this.#render(definition, opened, false)
     const secrets = this.#collect(definition, opened)
     await claims.ensure(definition)
     if (!hasSecrets(secrets)) return await this.#create(definition, wanted, replicas, fence)
     // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
-    await this.#secrets.write(wanted.metadata, secrets)
+    await writeSecrets(api, wanted.metadata, secrets)
     await this.#create(definition, wanted, replicas, fence).catch(async error => {
       // After a transient error, the ReplicaSet may exist, and the leader tries again.
-      if (error instanceof WaiterError && !error.retryable) await this.#secrets.delete(wanted.metadata)
+      if (error instanceof WaiterError && !error.retryable) await deleteSecrets(api, wanted.metadata)
       throw error
     })
-    await this.#secrets.write(wanted.metadata, secrets, cache.services.get(definition.id)?.set?.uid)
+    await writeSecrets(api, wanted.metadata, secrets, cache.services.get(definition.id)?.set?.uid)
   }
 
   async #create(
@@ -164,10 +162,10 @@ export class ReplicaSets {
   /** Writes the keys that the present cluster secret gives a service's links. The kubelet passes them on to running pods. */
   async renewLinkKeys({ definition, set }: KubeService): Promise<void> {
     if (definition === undefined || set === undefined) return
-    const { readSecrets, specOptions } = this.#options
+    const { api, readSecrets, specOptions } = this.#options
     await readSecrets?.(definition)
     const { metadata } = createReplicaSetSpec(definition, specOptions())
-    await this.#secrets.write(metadata, this.#collect(definition, undefined), set.uid)
+    await writeSecrets(api, metadata, this.#collect(definition, undefined), set.uid)
   }
 
   #collect(definition: ServiceDefinition, opened: OpenSecrets | undefined): PodSecrets {
@@ -187,14 +185,15 @@ export class ReplicaSets {
     isRestricted: boolean,
     fence: Fence,
   ): Promise<void> {
-    const secrets = await this.#options.readSecrets?.(definition)
+    const { api, readSecrets } = this.#options
+    const secrets = await readSecrets?.(definition)
     const { metadata, spec } = await this.#render(definition, secrets, isRestricted)
     const wasRestricted = service.set?.restriction === 'applied'
     const mark = isRestricted === wasRestricted ? {} : { [ANNOTATIONS.restricted]: String(isRestricted) }
     const annotations = { ...metadata.annotations, ...mark }
     // The template names the revision of the secrets, so it must not be ahead of the Secret.
     if (service.set !== undefined)
-      await this.#secrets.write(metadata, this.#collect(definition, secrets), service.set.uid)
+      await writeSecrets(api, metadata, this.#collect(definition, secrets), service.set.uid)
     await this.change(service, fence, () => ({ annotations, spec: { template: spec.template } }))
   }
 
@@ -220,7 +219,7 @@ export class ReplicaSets {
       this.#expectEvents(set)
       await this.#options.api.delete(objectPath('replicasets', set), { propagationPolicy: 'Background', preconditions })
       // The Secret has no owner if a leader died while it created the ReplicaSet. Otherwise this call is redundant.
-      if (hasSecret) await this.#secrets.delete(set).catch(() => undefined)
+      if (hasSecret) await deleteSecrets(this.#options.api, set).catch(() => undefined)
     })
     this.#options.cache.removeService(service)
   }

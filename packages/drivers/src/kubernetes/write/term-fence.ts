@@ -1,5 +1,6 @@
 import type { Term } from '@waiter/base'
 import { type Fence, schedulerError } from '@waiter/schedulers'
+import { fencedError } from '@waiter/schedulers/driver'
 import type { ApiClient } from '../api/api-client.ts'
 import { hasStatus, unlessGone } from '../api/api-error.ts'
 import type { Lease } from '../api/objects.ts'
@@ -43,11 +44,7 @@ export class TermFence {
         'WTR_FENCED',
         `Another Waiter has taken over the services of the cluster ${clusterName} in namespace ${namespace}. Give each its own cluster-config.name.`,
       )
-    if (term < this.#highest)
-      throw schedulerError(
-        'WTR_FENCED',
-        `A leader of term ${this.#highest} has acted already; this one has term ${term}.`,
-      )
+    if (term < this.#highest) throw fencedError(term, this.#highest)
   }
 
   /**
