@@ -14,23 +14,25 @@ import {
   schedulerError,
 } from '@waiter/schedulers'
 import {
+  type InstanceFacts,
   Inventory,
   type InventoryOptions,
   KeyedLock,
   type PlatformOutage,
   Reachability,
+  readCaFile,
 } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
-import { HttpClient, type HttpClientOptions } from '../mesos/api/http-client.ts'
+import { type Credentials, HttpClient } from '../mesos/api/http-client.ts'
 import { removeExecutorLines } from '../mesos/mesos-lines.ts'
+import { fillAgentUrl, type Sandbox, SandboxFiles } from '../mesos/sandbox-files.ts'
 import { AppChanges } from './app-changes.ts'
 import { type AppSettings, appIdOf } from './app-spec.ts'
 import { AppTable } from './app-table.ts'
 import { followMarathon } from './follow-marathon.ts'
 import { MarathonApi } from './marathon-api.ts'
-import type { AppContext } from './marathon-app.ts'
+import { type AppContext, TASK_ID_FIELD } from './marathon-app.ts'
 import { admit, type StoredFenceOptions } from './stored-fence.ts'
-import { TaskLogs } from './task-logs.ts'
 
 /** The context that the leader gives the driver. */
 export interface MarathonContext
@@ -44,39 +46,46 @@ export interface MarathonContext
   readonly clock?: Clock
 }
 
-export interface MarathonSchedulerOptions extends MarathonContext {
+/** The section `scheduler-config.marathon` of the configuration. */
+export interface MarathonSettings {
   readonly urls: readonly string[]
-  readonly access: HttpClientOptions
+  readonly credentials?: Credentials | undefined
   /** The URL template of agents, with `{host}` in place of the host name. */
-  readonly agentUrl: string
-  readonly agentAccess: HttpClientOptions
+  readonly 'agent-url': string
+  readonly 'agent-credentials'?: Credentials | undefined
+  readonly 'ca-file'?: string | undefined
+  readonly user?: string | undefined
 }
 
 /** Runs each service as an app of Marathon, which places the tasks and replaces those that end. */
 export class MarathonScheduler implements Scheduler {
   readonly name = 'marathon'
-  readonly #options: MarathonSchedulerOptions
+  readonly #options: MarathonContext
   readonly #inventory: Inventory
   readonly #reachability: Reachability
   readonly #api: MarathonApi
   readonly #apps: AppTable
   readonly #changes: AppChanges
-  readonly #logs: TaskLogs
+  readonly #files: SandboxFiles
+  readonly #agentUrl: string
   readonly #lock = new KeyedLock()
 
-  constructor(given: MarathonSchedulerOptions) {
-    const options = { clock: schedulerClock, ...given }
-    const [http, agents] = [new HttpClient(options.access), new HttpClient(options.agentAccess)]
+  constructor(settings: MarathonSettings, context: MarathonContext) {
+    const options = { clock: schedulerClock, ...context, urls: settings.urls, user: settings.user }
+    const ca = readCaFile('marathon', settings)
+    const http = new HttpClient({ ca, credentials: settings.credentials })
+    const agents = new HttpClient({ ca, credentials: settings['agent-credentials'] })
     for (const client of [http, agents]) options.signal.addEventListener('abort', () => client.close(), { once: true })
     this.#options = options
     this.#inventory = new Inventory(options)
     this.#reachability = new Reachability(options)
     this.#api = new MarathonApi({ ...options, http, onDeploymentLimit: () => this.#makeRoom() })
-    this.#logs = new TaskLogs(this.#api, agents, options.agentUrl)
+    this.#files = new SandboxFiles(agents)
+    this.#agentUrl = settings['agent-url']
     const parts = { ...options, api: this.#api, inventory: this.#inventory, reachability: this.#reachability }
     this.#apps = new AppTable({
       ...parts,
-      readStderrTail: instance => this.#logs.readStderrTail(instance),
+      readStderrTail: instance => this.#readStderrTail(instance),
       replace: (appId, taskId) => void this.#replace(appId, taskId),
       resume: serviceId => void this.#resume(serviceId),
     })
@@ -133,11 +142,11 @@ export class MarathonScheduler implements Scheduler {
   }
 
   async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
-    return await this.#logs.list(this.#requireRecord(instance), path)
+    return await this.#files.list(await this.#locate(this.#requireRecord(instance)), path)
   }
 
   async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
-    return await this.#logs.read(this.#requireRecord(instance), path, range)
+    return await this.#files.read(await this.#locate(this.#requireRecord(instance)), path, range)
   }
 
   removePlatformLines(text: string): string {
@@ -148,6 +157,18 @@ export class MarathonScheduler implements Scheduler {
     const record = this.#inventory.findRecord(instance)
     if (record !== undefined) return record
     throw schedulerError('WTR_NO_SUCH_INSTANCE', `Marathon has no task for the instance ${instance.instanceId}.`)
+  }
+
+  /** Marathon has no API for logs, so they come from the Mesos agent of each task. */
+  async #locate({ host, extra }: InstanceFacts): Promise<Sandbox> {
+    const agentUrl = fillAgentUrl(this.#agentUrl, host)
+    return { agentUrl, frameworkId: await this.#api.readFrameworkId(), taskId: String(extra[TASK_ID_FIELD]) }
+  }
+
+  /** Returns the last lines of stderr, or an empty string if Marathon or the agent does not respond. */
+  async #readStderrTail(instance: InstanceFacts): Promise<string> {
+    const sandbox = await this.#locate(instance).catch(() => undefined)
+    return sandbox === undefined ? '' : await this.#files.readStderrTail(sandbox)
   }
 
   #change<T>(id: ServiceId, fence: Fence, work: () => Promise<T>): Promise<T> {

@@ -1,18 +1,9 @@
 import { WaiterError } from '@waiter/base'
 import type { Scheduler } from '@waiter/schedulers'
 import { readCaFile } from '@waiter/schedulers/driver'
-import type { Credentials } from '../mesos/api/http-client.ts'
-import { type MarathonContext, MarathonScheduler } from './marathon-scheduler.ts'
+import { type MarathonContext, MarathonScheduler, type MarathonSettings } from './marathon-scheduler.ts'
 
-/** The section `scheduler-config.marathon` of the configuration. */
-export interface MarathonSettings {
-  readonly urls: readonly string[]
-  readonly credentials?: Credentials | undefined
-  readonly 'agent-url': string
-  readonly 'agent-credentials'?: Credentials | undefined
-  readonly 'ca-file'?: string | undefined
-  readonly user?: string | undefined
-}
+export type { MarathonSettings }
 
 /** @throws WaiterError `WTR_CONFIG` if the settings are invalid */
 export function checkMarathonSettings(settings: MarathonSettings): void {
@@ -25,13 +16,5 @@ export function checkMarathonSettings(settings: MarathonSettings): void {
 
 /** Opens the scheduler of a leader. It does not wait for the network. */
 export function openMarathonScheduler(settings: MarathonSettings, context: MarathonContext): Scheduler {
-  const ca = readCaFile('marathon', settings)
-  return new MarathonScheduler({
-    ...context,
-    urls: settings.urls,
-    user: settings.user,
-    access: { ca, credentials: settings.credentials },
-    agentUrl: settings['agent-url'],
-    agentAccess: { ca, credentials: settings['agent-credentials'] },
-  })
+  return new MarathonScheduler(settings, context)
 }

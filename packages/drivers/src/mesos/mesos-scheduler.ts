@@ -183,7 +183,7 @@ export class MesosScheduler implements Scheduler {
   }
 
   listFailedPlaces(id: ServiceId): readonly FailedPlace[] {
-    return this.#agents.listFailures(id)
+    return this.#agents.failures.list(id)
   }
 
   outage(): PlatformOutage | null {

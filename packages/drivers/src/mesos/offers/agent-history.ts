@@ -1,5 +1,4 @@
 import { BoundedMap, type Clocks, type Millis, type ServiceId } from '@waiter/base'
-import type { FailedPlace } from '@waiter/schedulers'
 import { FailedPlaces } from '@waiter/schedulers/driver'
 import type { StoredTask } from '../state/framework-store.ts'
 import { describeAgent } from '../tasks/task-records.ts'
@@ -10,13 +9,13 @@ const AGENTS_MAX = 1_000
 
 /** Remembers which agents make offers, and on which of them each service has failed to start. */
 export class AgentHistory {
+  readonly failures: FailedPlaces
   readonly #offeredAtMs = new BoundedMap<string, Millis>(AGENTS_MAX)
-  readonly #failures: FailedPlaces
   readonly #clock: Clocks
 
   constructor(clock: Clocks) {
     this.#clock = clock
-    this.#failures = new FailedPlaces(clock)
+    this.failures = new FailedPlaces(clock)
   }
 
   noteOffer(agentId: string): void {
@@ -24,27 +23,18 @@ export class AgentHistory {
   }
 
   noteFailure(task: StoredTask, reason: string): void {
-    this.#failures.note(task.serviceId, { id: task.agentId, name: describeAgent(task) }, reason)
+    this.failures.note(task.serviceId, { id: task.agentId, name: describeAgent(task) }, reason)
   }
 
   noteSuccess({ serviceId, agentId }: StoredTask): void {
-    this.#failures.clear(serviceId, agentId)
-  }
-
-  /** Returns 0 for an agent that is not avoided, and otherwise the number of the service's failures there. */
-  rank(serviceId: ServiceId, agentId: string): number {
-    return this.#failures.rank(serviceId, agentId)
+    this.failures.clear(serviceId, agentId)
   }
 
   /** Whether an agent that is not avoided for this service has lately made an offer. */
   hasAlternative(serviceId: ServiceId): boolean {
     const sinceMs = this.#clock.nowMs() - OFFERED_MS
     for (const [agentId, atMs] of this.#offeredAtMs)
-      if (atMs > sinceMs && !this.#failures.isAvoided(serviceId, agentId)) return true
+      if (atMs > sinceMs && !this.failures.isAvoided(serviceId, agentId)) return true
     return false
-  }
-
-  listFailures(serviceId: ServiceId): readonly FailedPlace[] {
-    return this.#failures.list(serviceId)
   }
 }

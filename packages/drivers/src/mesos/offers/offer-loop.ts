@@ -117,7 +117,7 @@ export class OfferLoop {
     const { id, effective: needs } = service.definition
     const isChoosy = services.measureWaitMs(service) < BETTER_OFFER_MS && agents.hasAlternative(id)
     const rank = (agentId: string): number => {
-      const failures = agents.rank(id, agentId)
+      const failures = agents.failures.rank(id, agentId)
       return isChoosy && failures > 0 ? Number.POSITIVE_INFINITY : failures
     }
     const agentIds = Array.from(service.tasks, ({ stored }) => stored.agentId)
