@@ -1,4 +1,4 @@
-import type { ServiceId } from '@waiter/base'
+import { BoundedMap, type ServiceId } from '@waiter/base'
 
 /**
  * The memory and CPU time that the instances of one service have used since the previous report. All fields except the
@@ -22,13 +22,11 @@ const SERVICES_MAX = 20_000
 
 /** Adds up usage, with one entry for each service. */
 export class UsageTotals {
-  readonly #byService = new Map<ServiceId, ServiceUsage>()
+  readonly #byService = new BoundedMap<ServiceId, ServiceUsage>(SERVICES_MAX)
 
   add(usage: ServiceUsage): void {
     const { serviceId } = usage
     const sum = this.#byService.get(serviceId)
-    if (sum === undefined && this.#byService.size >= SERVICES_MAX)
-      this.#byService.delete(this.#byService.keys().next().value as ServiceId)
     const cpuWaitMs = Math.round(usage.cpuWaitMs ?? 0) + (sum?.cpuWaitMs ?? 0)
     this.#byService.set(serviceId, {
       serviceId,

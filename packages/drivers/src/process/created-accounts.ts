@@ -1,6 +1,6 @@
 /** The accounts that Waiter creates, one for each user. They share nothing with the machine's accounts of the same names. */
 import { execFile } from 'node:child_process'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { promisify } from 'node:util'
 import { schedulerError } from '@waiter/schedulers'
 import { findAccount, type UserIdentity } from './accounts.ts'
@@ -26,7 +26,7 @@ const run = promisify(execFile)
 /** Names the account of a user. No two users get the same name. */
 export function nameAccount(user: string): string {
   if (user === ADMINISTRATOR) return user
-  return PLAIN_NAME.test(user) ? `waiter-${user}` : `waiter_${hash(user).toString('hex').slice(0, 25)}`
+  return PLAIN_NAME.test(user) ? `waiter-${user}` : `waiter_${hash('sha256', user).slice(0, 25)}`
 }
 
 /**
@@ -37,7 +37,7 @@ export function nameAccount(user: string): string {
  */
 export async function provideAccount(user: string): Promise<UserIdentity> {
   const name = nameAccount(user)
-  const start = hash(name).readUInt32BE()
+  const start = hash('sha256', name, 'buffer').readUInt32BE()
   let failure: unknown
   for (let tries = 0; ; tries++) {
     // Another control process may have created the account meanwhile.
@@ -52,10 +52,6 @@ export async function provideAccount(user: string): Promise<UserIdentity> {
 async function addAccount(name: string, id: number): Promise<undefined> {
   const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' }
   await run('useradd', [...USERADD_OPTIONS, `--uid=${id}`, name], { env, timeout: USERADD_MS_MAX })
-}
-
-function hash(text: string): Buffer {
-  return createHash('sha256').update(text).digest()
 }
 
 function cannotCreate(name: string, failure: unknown): Error {

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import type { Term } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 import { type Fence, schedulerError } from '@waiter/schedulers'
-import { parseJson, STATE_FILE } from './state-files.ts'
+import { parseJson } from '../parse-json.ts'
+import { STATE_FILE } from './state-files.ts'
 
 /** No node can lead without these files. */
 const GUARD_FILE = { ...STATE_FILE, reserve: 'all' } as const

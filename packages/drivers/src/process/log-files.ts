@@ -91,21 +91,19 @@ export async function listLogs(sandbox: string, path: string): Promise<readonly 
 export async function readLogPiece(sandbox: string, path: string, { offset, length }: LogRange): Promise<LogPiece> {
   const { real } = await confine(sandbox, path, 'file')
   // The instance may have swapped in a symlink, so open without following links and then check the open file.
-  const file = await open(real, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => null)
+  await using file = await open(real, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
+    () => null,
+  )
   if (file === null) throw badPath(path, 'file')
-  try {
-    const stats = await file.stat()
-    const opened = await realpath(`/proc/self/fd/${file.fd}`).catch(() => null)
-    const { root } = await confine(sandbox, '')
-    // Reject hard links. One could point to another user's file that Waiter can read but the instance cannot.
-    if (!stats.isFile() || stats.nlink > 1 || opened === null || !isWithin(root, opened)) throw badPath(path, 'file')
-    const wanted = Math.max(0, Math.min(length, LOG_PIECE_BYTES_MAX, stats.size - offset))
-    const buffer = Buffer.alloc(wanted)
-    const { bytesRead } = await file.read(buffer, 0, wanted, offset)
-    return { content: buffer.subarray(0, bytesRead), size: stats.size }
-  } finally {
-    await file.close()
-  }
+  const stats = await file.stat()
+  const opened = await realpath(`/proc/self/fd/${file.fd}`).catch(() => null)
+  const { root } = await confine(sandbox, '')
+  // Reject hard links. One could point to another user's file that Waiter can read but the instance cannot.
+  if (!stats.isFile() || stats.nlink > 1 || opened === null || !isWithin(root, opened)) throw badPath(path, 'file')
+  const wanted = Math.max(0, Math.min(length, LOG_PIECE_BYTES_MAX, stats.size - offset))
+  const buffer = Buffer.alloc(wanted)
+  const { bytesRead } = await file.read(buffer, 0, wanted, offset)
+  return { content: buffer.subarray(0, bytesRead), size: stats.size }
 }
 
 /** Resolves a relative path and its symlinks. @throws WaiterError `WTR_BAD_PATH` when it leads outside */

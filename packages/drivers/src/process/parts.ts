@@ -1,6 +1,7 @@
 /** The parts of the process driver with which `hosting` runs commands as other users, and handles their files. */
 
 export { openRelay, type RelayPlan } from '../links/host-relay.ts'
+export { parseJson } from '../parse-json.ts'
 export type { UserIdentity } from './accounts.ts'
 export { assertRunnable } from './assert-runnable.ts'
 export { dropRights, UNVEIL } from './become-user.ts'
@@ -39,4 +40,4 @@ export { findBarrier } from './sandboxes.ts'
 export { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 export { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from './start-steps.ts'
 export { selectStarterEnvironment } from './starter-environment.ts'
-export { makePassable, parseJson, readChangeMs, START_FILE, STATE_FILE, type StoredInstance } from './state-files.ts'
+export { makePassable, readChangeMs, START_FILE, STATE_FILE, type StoredInstance } from './state-files.ts'

@@ -1,5 +1,6 @@
 import { BoundedMap, type Millis } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
+import { KeyedLock } from '@waiter/schedulers/driver'
 import type { UserIdentity } from './accounts.ts'
 
 /** How long account lookups are cached. New groups and accounts are seen after this time. */
@@ -40,20 +41,13 @@ export function createRunAsUser(options: RunAsUserOptions): FindIdentity {
   const findAccount = provideAccount ?? options.findAccount
   if (!isRoot) return async () => null
   const answers = new BoundedMap<string, Answer>(ANSWERS_MAX)
-  const lanes: Promise<unknown>[] = Array.from({ length: LANES }, () => Promise.resolve())
+  const lanes = new KeyedLock()
   let asked = 0
-
-  const ask = (user: string): Promise<UserIdentity | null> => {
-    const lane = asked++ % LANES
-    const account = (lanes[lane] as Promise<unknown>).then(() => findAccount(user))
-    lanes[lane] = account.catch(() => undefined)
-    return account
-  }
 
   const look = (user: string): Promise<UserIdentity | null> => {
     const known = answers.get(user)
     if (known !== undefined && nowMs() < known.untilMs) return known.account
-    const account = ask(user)
+    const account = lanes.run(String(asked++ % LANES), () => findAccount(user))
     const answer = { account, untilMs: Number.POSITIVE_INFINITY }
     answers.setNewest(user, answer)
     account.then(

@@ -15,6 +15,7 @@ import { type ReplaceOptions, replaceFile, withReserve } from '@waiter/base/node
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { withEndCause } from '../migrations/end-causes.ts'
+import { parseJson } from '../parse-json.ts'
 import { removeUsersDirectory } from './remove-tree.ts'
 import { Sandboxes } from './sandboxes.ts'
 
@@ -231,15 +232,6 @@ export function readChangeMs(path: string): number {
 export function makePassable(path: string): void {
   withReserve('half', () => mkdirSync(path, { recursive: true, mode: 0o700 }))
   chmodSync(path, 0o711)
-}
-
-/** Parses JSON. Returns undefined if the text is invalid. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 /** An object of unknown content. Its fields are checked individually. */

@@ -1,5 +1,6 @@
 import { ObstacleError, refusedStart } from '@waiter/schedulers'
 import type { Obstacle } from '@waiter/services'
+import { parseJson } from '../../parse-json.ts'
 
 const MESSAGE_CHARS_MAX = 2_000
 
@@ -26,7 +27,8 @@ export class EngineError extends ObstacleError {
 
 /** Creates the error for a response with an error status. The body is usually JSON with a `message`. */
 export function readEngineError(call: string, httpStatus: number, body: string): EngineError {
-  const reason = (parseMessage(body) ?? body).trim().slice(0, MESSAGE_CHARS_MAX)
+  const { message } = Object(parseJson(body)) as { message?: unknown }
+  const reason = (typeof message === 'string' ? message : body).trim().slice(0, MESSAGE_CHARS_MAX)
   return new EngineError(`The container engine answered ${call} with ${httpStatus}: ${reason}`, { httpStatus, reason })
 }
 
@@ -53,15 +55,6 @@ export function describeSilence(socket: string, cause: unknown): EngineError {
     },
     { httpStatus: 0, reason: advice ? `${why}. ${advice}` : why, cause },
   )
-}
-
-function parseMessage(body: string): string | undefined {
-  try {
-    const { message } = JSON.parse(body) as { message?: unknown }
-    return typeof message === 'string' ? message : undefined
-  } catch {
-    return undefined
-  }
 }
 
 /** Whether the engine answered with this status. The status 0 means that it did not answer. */

@@ -1,9 +1,9 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { sleep } from '@waiter/base'
+import { parseJson } from '../../parse-json.ts'
 import type { InstanceContext } from '../../process/instance.ts'
 import { OUTPUT_NAMES } from '../../process/spawn/spawn-shell.ts'
-import { parseJson } from '../../process/state-files.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import { LOG_START, LogCursor, type LogFrame, type LogPosition, splitFrames } from './log-frames.ts'
 

@@ -1,4 +1,5 @@
 import { WaiterError } from '@waiter/base'
+import { parseJson } from '../../parse-json.ts'
 import type { Status } from './objects.ts'
 
 const MESSAGE_CHARS_MAX = 2_000
@@ -36,7 +37,7 @@ export class ApiError extends WaiterError {
 
 /** Parses the API server's error response. The body is not always a `Status` object: a 429 is plain text. */
 export function readApiError(call: string, httpStatus: number, body: string, retryAfter: string | undefined): ApiError {
-  const status = parseStatus(body)
+  const status: Status = Object(parseJson(body))
   const text = String(status.message ?? body)
     .trim()
     .slice(0, MESSAGE_CHARS_MAX)
@@ -46,15 +47,6 @@ export function readApiError(call: string, httpStatus: number, body: string, ret
     reason: status.reason ?? '',
     retryAfterMs: Number.isFinite(seconds) ? Math.min(seconds * 1000, RETRY_AFTER_MS_MAX) : 0,
   })
-}
-
-function parseStatus(body: string): Status {
-  try {
-    const parsed: unknown = JSON.parse(body)
-    return typeof parsed === 'object' && parsed !== null ? parsed : {}
-  } catch {
-    return {}
-  }
 }
 
 /** Whether the server refused with this reason: `NotFound`, `AlreadyExists`, `Conflict`. */

@@ -1,6 +1,7 @@
 import type { InstanceId } from '@waiter/base'
 import type { StandbyNote } from '@waiter/schedulers'
 import { isJsonObject, type JsonObject } from '@waiter/services'
+import { parseJson } from '../../parse-json.ts'
 import type { Pod } from '../api/objects.ts'
 import { ANNOTATIONS } from '../spec/names.ts'
 import {
@@ -55,10 +56,6 @@ function readNote({ instanceId, sinceMs, lastRequestMs, wakes, sleptSeconds }: J
 
 function parseObject(text: string | undefined): JsonObject | undefined {
   if (text === undefined) return undefined
-  try {
-    const value: unknown = JSON.parse(text)
-    return isJsonObject(value) ? value : undefined
-  } catch {
-    return undefined
-  }
+  const value = parseJson(text)
+  return isJsonObject(value) ? value : undefined
 }

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import type { OutputChunk, OutputPage, OutputQuery } from '@waiter/schedulers'
-import { parseJson } from '../state-files.ts'
+import { parseJson } from '../../parse-json.ts'
 import type { OutputArchive, Segment } from './output-archive.ts'
 
 /** Reads the chunks after the reader's position, or the newest ones. It opens only the segments that it needs. */
