@@ -72,6 +72,19 @@ for (const [what, name, isRenewal] of [
     t.equal(Math.max(...extraOrders), 1)
   })
 
+t.test('the authority hears of a token only once it is not internal', async t => {
+  const world = new World(1)
+  t.teardown(() => world.stop())
+  await world.writeToken(NAME, { internal: true })
+  await world.lead()
+  await world.writeToken('later.example.test', { internal: true })
+  await world.clock.advance(MINUTE_MS)
+  t.strictSame(world.orders, [])
+  await world.writeToken(NAME)
+  await world.clock.advance(MINUTE_MS)
+  t.equal(world.orders.length, 1)
+})
+
 t.test('a failing name gets at most four validations an hour, whatever restarts and writes there are', async t => {
   for (const seed of listSeeds('certificates', process.env.TEST_LONG === undefined ? 2 : 100)) {
     const world = await open(t, seed)

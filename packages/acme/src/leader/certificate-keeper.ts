@@ -103,8 +103,8 @@ export class CertificateKeeper {
       log,
       prefix: STORE_PREFIXES.tokens,
       parse: text => {
-        const { owner, hosts, deleted, 'last-update-time': time } = JSON.parse(text) as TokenRecord
-        return { owner, hosts, deleted, 'last-update-time': time } as TokenRecord
+        const { owner, hosts, deleted, internal, 'last-update-time': time } = JSON.parse(text) as TokenRecord
+        return { owner, hosts, deleted, internal, 'last-update-time': time } as TokenRecord
       },
       lazy: { skim: entry => !mayHaveDomain(entry), read: ({ value }) => JSON.parse(value) as TokenRecord },
       onChange: (token, _before, after) => this.#touch(this.#wanted.setToken(token, readTokenNames(token, after))),
