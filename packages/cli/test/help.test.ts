@@ -38,6 +38,14 @@ t.test('every help fits 100 columns, also on a wider terminal', async t => {
   )
 })
 
+t.test('a command accepts --url after its name, unless it works on this machine alone', async t => {
+  const lacking = commandsOf(createTree()).filter(one => !one.options.some(({ long }) => long === '--url'))
+  t.strictSame(
+    lacking.map(one => pathOf(one, one.name()).join(' ')),
+    ['cluster join', 'cluster logs', 'up', 'supervise', 'reload', 'setup', 'completion', 'version'],
+  )
+})
+
 t.test('common commands have examples', async t => {
   for (const name of ['deploy', 'status', 'logs', 'rollback', 'apply', 'create', 'update', 'show', 'open', 'login'])
     t.match((await cli.runHere([name, '--help'])).stdout, new RegExp(`^Examples:\\n.*\\n  waiter ${name}`, 'm'), name)

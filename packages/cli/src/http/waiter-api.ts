@@ -4,9 +4,9 @@ import type { WaiterClient } from './client.ts'
 import type { ApiAnswer, ApiRequest } from './messages.ts'
 import { labelOf, readWaiterError, refusal } from './problems.ts'
 
-/** A JSON object from a response, with keys as on the wire. */
 const CLUSTER_URL = 'x-waiter-cluster-url'
 
+/** A JSON object from a response, with keys as on the wire. */
 export type Json = Readonly<Record<string, unknown>>
 
 /** A token's current stored state. */
