@@ -36,10 +36,11 @@ export interface TlsListenerOptions {
   readonly onSecure: (socket: TLSSocket) => void
 }
 
+const USE_HTTPS = '400: this port speaks HTTPS: use https://\n'
 /** The response for a client that uses `http://` on the TLS port. */
 const SPEAK_TLS =
-  'HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: 41\r\nconnection: close\r\n\r\n' +
-  '400: this port speaks HTTPS: use https://\n'
+  'HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\n' +
+  `content-length: ${USE_HTTPS.length}\r\nconnection: close\r\n\r\n${USE_HTTPS}`
 
 /**
  * Performs TLS handshakes and hands the connections on. Unfinished handshakes are limited in time and in number. The

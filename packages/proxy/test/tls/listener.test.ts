@@ -212,6 +212,7 @@ t.test('garbage is refused, and a plain HTTP client is asked to use HTTPS', asyn
   http.write(get('/'))
   await http.ended()
   t.match(http.text, /^HTTP\/1\.1 400 Bad Request\r\n[\s\S]*\r\n\r\n400: this port speaks HTTPS: use https:\/\/\n$/)
+  t.match(http.text, `\r\ncontent-length: ${http.text.split('\r\n\r\n')[1].length}\r\n`)
   http.socket.end()
   await http.closed()
   const reset = connect({ port, host: '127.0.0.1' })
