@@ -43,7 +43,7 @@ export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Replace an instance: a new one starts, then this one stops',
       tag: TAG,
       access: 'control',
-      query: { timeout },
+      query: { timeout: integer('timeout', "Ignored. The original's clients send it.", DRAIN_TIMEOUT_MS_MAX) },
       answers,
     },
     ({ call, param }) =>
