@@ -10,7 +10,7 @@
  * - `agent/`: reports load to the leader and applies its assignments. `peers/`: lends slots to other routers.
  * - `errors/`: Waiter's own responses.
  * - `access-log/`, `client/` (the context of a request), `metrics/`, `questions/` (to other routers), `tokens/`.
- * - `http/` and `util/`: small helpers.
+ * - `http/`: small helpers.
  *
  * Folders import only folders further down in this list. A router gets all its state from the leader and the store.
  * Without a leader it keeps using its last assignment.
