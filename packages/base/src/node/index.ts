@@ -4,6 +4,7 @@ export { DEFAULT_DATA_DIR, findDefaultDataDirectory, HIDDEN_DATA_DIR } from './d
 export { fillReserve, isDiskFull, openReserve, type ReserveShare, withReserve } from './disk-reserve.ts'
 export { onEachFullCollection, openYoungCollector } from './garbage-collections.ts'
 export { type LoopTimes, openLoopTimes } from './loop-times.ts'
+export { flushPath, openFile } from './open-file.ts'
 export { hasProcessEnded, markOwnProcess } from './process-mark.ts'
 export { repeatOnBeat } from './repeat-on-beat.ts'
 export { FileReplacement, type ReplaceOptions, replaceFile } from './replace-file.ts'

@@ -12,6 +12,7 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { type ReserveShare, withReserve } from './disk-reserve.ts'
+import { flushPath } from './open-file.ts'
 import { type System, THIS_SYSTEM } from './systems.ts'
 
 export interface ReplaceOptions {
@@ -75,7 +76,7 @@ export class FileReplacement implements Disposable {
     } finally {
       if (old !== undefined) close(old, () => undefined)
     }
-    if (isDurable && system.syncsDirectories) syncDirectory(dirname(this.#path))
+    if (isDurable && system.syncsDirectories) flushPath(dirname(this.#path))
   }
 
   [Symbol.dispose](): void {
@@ -100,15 +101,5 @@ function openIfPresent(path: string): number | undefined {
     return existsSync(path) ? openSync(path, constants.O_RDONLY | constants.O_NONBLOCK) : undefined
   } catch {
     return undefined
-  }
-}
-
-/** Syncs a directory, which makes a rename in it durable. */
-function syncDirectory(path: string): void {
-  const directory = openSync(path, 'r')
-  try {
-    fsyncSync(directory)
-  } finally {
-    closeSync(directory)
   }
 }
