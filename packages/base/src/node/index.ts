@@ -6,6 +6,7 @@ export { onEachFullCollection, openYoungCollector } from './garbage-collections.
 export { type LoopTimes, openLoopTimes } from './loop-times.ts'
 export { flushPath, openFile } from './open-file.ts'
 export { hasProcessEnded, markOwnProcess } from './process-mark.ts'
+export { readLastLines } from './read-last-lines.ts'
 export { repeatOnBeat } from './repeat-on-beat.ts'
 export { FileReplacement, type ReplaceOptions, replaceFile } from './replace-file.ts'
 export { clampDelayMs, epochClock, readMachineMs, systemClock } from './system-clock.ts'
