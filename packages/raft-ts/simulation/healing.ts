@@ -1,5 +1,6 @@
 import { Violation } from '@waiter/testkit/simulation'
-import { isJoint, isSameConf } from '../src/config-change.ts'
+import { isJoint } from '../src/config-change.ts'
+import { isSameConf } from './is-same-conf.ts'
 import type { Operator } from './operator.ts'
 import type { SimClient } from './sim-client.ts'
 import type { SimNode } from './sim-node.ts'

@@ -101,17 +101,6 @@ export function confStateFault(conf: ConfState): string | undefined {
   return undefined
 }
 
-/** Whether two configurations have the same members and flags. */
-export function isSameConf(a: ConfState, b: ConfState): boolean {
-  return (
-    a.autoLeave === b.autoLeave &&
-    isSameList(a.voters, b.voters) &&
-    isSameList(a.votersOutgoing, b.votersOutgoing) &&
-    isSameList(a.learners, b.learners) &&
-    isSameList(a.learnersNext, b.learnersNext)
-  )
-}
-
 function applySingles(conf: ConfState, changes: readonly ConfChangeSingle[]): Result<ConfState, string> {
   const voters = new Set(conf.voters)
   const outgoing = new Set(conf.votersOutgoing)
@@ -151,8 +140,4 @@ function sorted(ids: Iterable<NodeId>): readonly NodeId[] {
 
 function symmetricDifference(a: readonly NodeId[], b: readonly NodeId[]): number {
   return a.filter(id => !b.includes(id)).length + b.filter(id => !a.includes(id)).length
-}
-
-function isSameList(a: readonly NodeId[], b: readonly NodeId[]): boolean {
-  return a.length === b.length && a.every((id, at) => id === b[at])
 }

@@ -39,16 +39,8 @@ export function entriesBytes(entries: readonly Entry[]): number {
 }
 
 /**
- * Returns the longest prefix that fits in `maxBytes`. It always includes the first entry, so a large entry cannot block
- * progress.
- */
-export function limitEntries(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
-  return sliceLimited(entries, { from: 0, to: entries.length, maxBytes })
-}
-
-/**
- * Like `entries.slice(from, to)`, but limited to `maxBytes` and with at least one entry. The cost is linear in the
- * result.
+ * Like `entries.slice(from, to)`, but limited to `maxBytes` and with at least one entry, so that a large entry cannot
+ * block progress. The cost is linear in the result.
  */
 export function sliceLimited(
   entries: readonly Entry[],

@@ -26,13 +26,9 @@ export { crc32c, createPrng, type Prng } from '@waiter/base'
 export {
   applyConfChange,
   changeSimple,
-  confStateFault,
   enterJoint,
   isJoint,
-  isLeaveJoint,
   isMember,
-  isSameConf,
-  jointTransition,
   leaveJoint,
   restoreConf,
 } from './config-change.ts'
@@ -52,8 +48,6 @@ export {
   describeSoftState,
   describeStatus,
 } from './describe.ts'
-export { entriesBytes, entryBytes, limitEntries, payloadBytes, payloadsBytes } from './entry-size.ts'
-export { Inflights } from './inflights.ts'
 export { ByteReader, ByteWriter, encodeText, MalformedBytes } from './kv/bytes.ts'
 export { decodeCommand, encodeCommand, type KeyValueCommand, type SessionId, type WriteCommand } from './kv/command.ts'
 export {
@@ -67,8 +61,6 @@ export {
 } from './kv/key-value-machine.ts'
 export type { ChangesSince, KeyValueChange } from './kv/recent-changes.ts'
 export type { SessionFault } from './kv/session-table.ts'
-export { cutSnapshot, SnapshotAssembler, type SnapshotChunk } from './kv/snapshot-stream.ts'
-export { RaftLog } from './log.ts'
 export type { LogReader } from './log-storage.ts'
 export type { ReadState } from './machine.ts'
 export { type InitialLog, MemoryStorage } from './memory-storage.ts'
@@ -98,19 +90,9 @@ export type {
   MsgVote,
   MsgVoteResp,
 } from './message.ts'
-export { isLocalMessage, isPromise, isResponseMessage } from './message.ts'
 export { Progress, type ProgressOptions, type ProgressState } from './progress.ts'
 export type { DropReason, ProposeOutcome } from './proposal.ts'
-export {
-  ALL_INDEXES,
-  jointCommitted,
-  jointVote,
-  majorityCommitted,
-  majorityVote,
-  quorumSize,
-  type VoteResult,
-  voterIds,
-} from './quorum.ts'
+export { ALL_INDEXES, jointCommitted, jointVote, majorityCommitted, majorityVote, type VoteResult } from './quorum.ts'
 export { RawNode, type StepOutcome } from './raw-node.ts'
 export type { ReadOutcome } from './reads.ts'
 export type { Ready } from './ready.ts'

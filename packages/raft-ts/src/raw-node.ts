@@ -182,11 +182,6 @@ export class RawNode {
     for (const message of steps) step(this.#machine, message)
   }
 
-  /** True between `ready()` and `advance()`. */
-  get isReadyOut(): boolean {
-    return this.#stepsOnAdvance !== undefined
-  }
-
   /**
    * Makes a committed membership change effective: call it for each `confChange` entry while applying. A driver may
    * refuse a change by applying one without changes and with `update` only.

@@ -1,18 +1,16 @@
 import type { Result } from '@waiter/base'
 import * as fc from 'fast-check'
 import t from 'tap'
+import { isSameConf } from '../simulation/is-same-conf.ts'
+import { confStateFault, isLeaveJoint, jointTransition } from '../src/config-change.ts'
 import {
   applyConfChange,
   type ConfChangeSingle,
   type ConfState,
   changeSimple,
-  confStateFault,
   describeConf,
   enterJoint,
   isJoint,
-  isLeaveJoint,
-  isSameConf,
-  jointTransition,
   leaveJoint,
 } from '../src/index.ts'
 import { change, confOf } from './support/cluster.ts'

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import t from 'tap'
-import { Inflights, Progress } from '../src/index.ts'
+import { Progress } from '../src/index.ts'
+import { Inflights } from '../src/inflights.ts'
 
 const SEED = { seed: 20_261_123, numRuns: 1000 }
 const progress = (match: number, next: number, limits: { messages?: number; bytes?: number } = {}) =>

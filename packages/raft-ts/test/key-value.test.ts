@@ -4,7 +4,6 @@ import {
   ByteReader,
   ByteWriter,
   crc32c,
-  cutSnapshot,
   decodeCommand,
   encodeCommand,
   encodeText,
@@ -12,7 +11,6 @@ import {
   KeyValueMachine,
   type KeyValueOptions,
   MalformedBytes,
-  SnapshotAssembler,
   type WriteCommand,
 } from '../src/index.ts'
 
@@ -327,47 +325,6 @@ t.test('K8 numbers and strings round-trip', async () => {
     }),
     SEED,
   )
-})
-
-t.test('K8 a snapshot is split into bounded chunks and reassembled', async () => {
-  await fc.assert(
-    fc.property(
-      fc.uint8Array({ maxLength: 100 }),
-      fc.integer({ min: 1, max: 30 }),
-      fc.boolean(),
-      (bytes, most, isRepeated) => {
-        const assembler = new SnapshotAssembler(1000)
-        let whole: Uint8Array | undefined
-        for (const chunk of cutSnapshot(bytes, most)) {
-          if (chunk.bytes.length > most) return false
-          for (let times = isRepeated ? 2 : 1; times > 0; times--) {
-            const result = assembler.push(chunk)
-            if (!result.ok) return false
-            whole = result.value
-          }
-        }
-        return whole !== undefined && whole.length === bytes.length && whole.every((byte, at) => byte === bytes[at])
-      },
-    ),
-    SEED,
-  )
-})
-
-t.test('K8 an invalid chunk aborts the reassembly', async t => {
-  const chunks = [...cutSnapshot(encodeText('0123456789'), 4)]
-  const [first, second] = [chunks[0]!, chunks[1]!]
-  const fails = (bad: object, why: RegExp, maxBytes = 100) => {
-    const assembler = new SnapshotAssembler(maxBytes)
-    assembler.push(first)
-    const result = assembler.push({ ...second, ...bad })
-    t.match(result.ok ? 'taken' : result.error, why)
-  }
-  fails({ crc32c: 1 }, /damaged/)
-  fails({ offset: 8 }, /missing/)
-  fails({ totalBytes: 11 }, /another snapshot/)
-  fails({}, /exceeds the limit/, 5)
-  const long = new Uint8Array(20)
-  fails({ bytes: long, crc32c: crc32c(long) }, /beyond the end/)
 })
 
 t.test("K8 the checksum is Castagnoli's", async t => {

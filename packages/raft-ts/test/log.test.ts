@@ -1,6 +1,8 @@
 import * as fc from 'fast-check'
 import t from 'tap'
-import { type Entry, entriesBytes, entryBytes, limitEntries, MemoryStorage, NO_DATA, RaftLog } from '../src/index.ts'
+import { entriesBytes, entryBytes, sliceLimited } from '../src/entry-size.ts'
+import { type Entry, MemoryStorage, NO_DATA } from '../src/index.ts'
+import { RaftLog } from '../src/log.ts'
 import { confOf, entriesOf } from './support/cluster.ts'
 
 const SEED = { seed: 20_261_123, numRuns: 1000 }
@@ -194,6 +196,9 @@ t.test('F3 committed entries come in batches of bounded size, at least one', asy
   tiny.commitTo(4)
   t.equal(tiny.nextCommitted().length, 1)
 })
+
+const limitEntries = (entries: readonly Entry[], maxBytes: number) =>
+  sliceLimited(entries, { from: 0, to: entries.length, maxBytes })
 
 t.test('F3 entry sizes follow the encoding of etcd', async t => {
   t.equal(entryBytes(entry(1, 1)), 6)

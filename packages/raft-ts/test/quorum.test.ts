@@ -1,14 +1,7 @@
 import * as fc from 'fast-check'
 import t from 'tap'
-import {
-  ALL_INDEXES,
-  jointCommitted,
-  jointVote,
-  majorityCommitted,
-  majorityVote,
-  quorumSize,
-  voterIds,
-} from '../src/index.ts'
+import { ALL_INDEXES, jointCommitted, jointVote, majorityCommitted, majorityVote } from '../src/index.ts'
+import { quorumSize, voterIds } from '../src/quorum.ts'
 
 const SEED = { seed: 20_261_123, numRuns: 2000 }
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 }).map(list => list.sort((a, b) => a - b))

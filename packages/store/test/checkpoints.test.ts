@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
-import { MemoryDisk, MemoryLogStorage } from 'raft-ts/node'
 import t, { type Test } from 'tap'
+import { MemoryDisk, MemoryLogStorage } from '../../raft-ts/test/node/support/memory-log-storage.ts'
 import { openRaftStore, type RaftStore, type RaftStoreOptions } from '../src/index.ts'
 import { RaftGroup } from './support/raft-group.ts'
 

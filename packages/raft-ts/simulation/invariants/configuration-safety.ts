@@ -1,6 +1,6 @@
 import { Violation } from '@waiter/testkit/simulation'
-import { isSameConf } from '../../src/config-change.ts'
 import type { ConfState, LogIndex, NodeId } from '../../src/types.ts'
+import { isSameConf } from '../is-same-conf.ts'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /**

@@ -1,4 +1,5 @@
 import { assert } from '@waiter/base'
+import { payloadBytes } from '../entry-size.ts'
 import {
   type ConfState,
   EMPTY_CONF,
@@ -9,7 +10,6 @@ import {
   type LogReader,
   NONE,
   type NodeId,
-  payloadBytes,
   type RawNode,
   type Snapshot,
 } from '../index.ts'

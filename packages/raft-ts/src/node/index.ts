@@ -29,10 +29,9 @@
  * ## What it does not do
  * No npm dependency. No retries of proposals: use the sessions of the replicated map.
  */
-export { logCorrupt, type Outcome, RaftNodeError, type RaftNodeErrorCode, type RaftNodeErrorOptions } from './errors.ts'
+export { type Outcome, RaftNodeError, type RaftNodeErrorCode, type RaftNodeErrorOptions } from './errors.ts'
 export type { RaftNodeEvent, RaftNodeMetrics } from './events.ts'
 export type { LogBatch, LogStorage, SnapshotId, SnapshotSink, SnapshotSource } from './log-storage.ts'
-export { MemoryDisk, MemoryLogStorage } from './memory-log-storage.ts'
 export type { Committed } from './proposal-queue.ts'
 export { RaftNode } from './raft-node.ts'
 export { DEFAULT_RAFT_NODE_LIMITS, type RaftNodeLimits, type RaftNodeOptions } from './raft-node-options.ts'
@@ -46,9 +45,9 @@ export {
   type TcpTransportLimits,
   type TcpTransportOptions,
 } from './transport/tcp-options.ts'
-export { groupByReceiver, TcpTransport } from './transport/tcp-transport.ts'
-export type { Transport, TransportHandler } from './transport.ts'
+export { TcpTransport } from './transport/tcp-transport.ts'
+export type { SnapshotChunk, Transport, TransportHandler } from './transport.ts'
 export type { AppendFile, FileSystem, LockOutcome, ReadFile } from './wal/file-system.ts'
-export { nodeFileSystem, openForAppending } from './wal/node-file-system.ts'
+export { nodeFileSystem } from './wal/node-file-system.ts'
 export { openWal, type WalLogStorage, type WalMetrics, type WalOptions } from './wal/wal-log-storage.ts'
 export { decodeMessages, encodeMessages, isWireMessage } from './wire/message-codec.ts'

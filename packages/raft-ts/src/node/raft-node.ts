@@ -1,3 +1,4 @@
+import { payloadBytes } from '../entry-size.ts'
 import {
   type ConfChange,
   type ConfState,
@@ -8,12 +9,10 @@ import {
   NONE,
   type NodeId,
   type ProposedEntry,
-  payloadBytes,
   RawNode,
   type Ready,
   type Role,
   type Snapshot,
-  type SnapshotChunk,
   type Status,
   type TraceEvent,
 } from '../index.ts'
@@ -29,7 +28,7 @@ import { type Request, type RequestOptions, Requests } from './requests.ts'
 import { SharedReads } from './shared-reads.ts'
 import { SnapshotTransfers } from './snapshot-transfers.ts'
 import type { StateMachine } from './state-machine.ts'
-import type { Transport } from './transport.ts'
+import type { SnapshotChunk, Transport } from './transport.ts'
 
 /**
  * Members take their snapshots at this many different log sizes, so that they do not all do so at once. The value is 3

@@ -1,8 +1,8 @@
 import { crc32c } from '@waiter/base'
-import { type MsgSnap, NO_DATA, type SnapshotChunk } from '../index.ts'
+import { type MsgSnap, NO_DATA } from '../index.ts'
 import { RaftNodeError } from './errors.ts'
 import type { LogStorage, SnapshotId, SnapshotSource } from './log-storage.ts'
-import type { Transport } from './transport.ts'
+import type { SnapshotChunk, Transport } from './transport.ts'
 
 /** The part of a node that a transfer uses. */
 export interface TransferContext {

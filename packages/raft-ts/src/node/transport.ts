@@ -1,4 +1,14 @@
-import type { Message, MsgSnap, NodeId, SnapshotChunk } from '../index.ts'
+import type { Message, MsgSnap, NodeId } from '../index.ts'
+
+/** One chunk of a snapshot transfer. */
+export interface SnapshotChunk {
+  /** The offset of these bytes in the snapshot. */
+  readonly offset: number
+  readonly bytes: Uint8Array
+  /** CRC-32C of `bytes`. */
+  readonly crc32c: number
+  readonly totalBytes: number
+}
 
 /**
  * Delivers messages to other nodes. Messages may be lost, but are never altered or reordered between two nodes;

@@ -2,16 +2,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import {
-  type FileSystem,
-  type LockOutcome,
-  MemoryDisk,
-  MemoryLogStorage,
-  nodeFileSystem,
-  openWal,
-} from '../../src/node/index.ts'
+import { type FileSystem, type LockOutcome, nodeFileSystem, openWal } from '../../src/node/index.ts'
 import { FaultDisk } from './support/fault-disk.ts'
 import { createLogStorageContract, type StorageUnderTest } from './support/log-storage-contract.ts'
+import { MemoryDisk, MemoryLogStorage } from './support/memory-log-storage.ts'
 
 createLogStorageContract(t, 'memory', () => {
   const disk = new MemoryDisk()

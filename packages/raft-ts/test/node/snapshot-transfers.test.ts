@@ -1,7 +1,10 @@
+import * as fc from 'fast-check'
 import t from 'tap'
-import { crc32c, EMPTY_CONF, type MsgSnap, NO_DATA, type SnapshotChunk } from '../../src/index.ts'
-import { MemoryDisk, MemoryLogStorage, type Transport } from '../../src/node/index.ts'
+import { crc32c, EMPTY_CONF, type MsgSnap, NO_DATA } from '../../src/index.ts'
+import type { Transport } from '../../src/node/index.ts'
 import { SnapshotTransfers } from '../../src/node/snapshot-transfers.ts'
+import type { SnapshotChunk } from '../../src/node/transport.ts'
+import { MemoryDisk, MemoryLogStorage } from './support/memory-log-storage.ts'
 
 const snapshot = { index: 5, term: 1, conf: EMPTY_CONF, data: NO_DATA }
 const message: MsgSnap = { type: 'MsgSnap', from: 1, to: 2, term: 1, snapshot }
@@ -82,4 +85,39 @@ t.test('a transfer to a stalled receiver is aborted', async t => {
     transfers.tick()
   }
   await ended
+})
+
+t.test('K8 a snapshot that arrives in pieces of any size is stored whole', async () => {
+  const arrives = async (bytes: Uint8Array, most: number): Promise<boolean> => {
+    async function* pieces(): AsyncGenerator<SnapshotChunk> {
+      for (let offset = 0; offset === 0 || offset < bytes.length; offset += most) {
+        const piece = bytes.subarray(offset, offset + most)
+        yield { offset, bytes: piece, crc32c: crc32c(piece), totalBytes: bytes.length }
+      }
+    }
+    const disk = new MemoryDisk()
+    await transfersOf(new MemoryLogStorage(disk)).receive(message, pieces())
+    return Buffer.compare(disk.incoming!.bytes, bytes) === 0
+  }
+  await fc.assert(fc.asyncProperty(fc.uint8Array({ maxLength: 100 }), fc.integer({ min: 1, max: 30 }), arrives), {
+    seed: 20_261_123,
+    numRuns: 300,
+  })
+})
+
+t.test('K8 an invalid chunk aborts the transfer', async t => {
+  const fails = async (why: RegExp, ...chunks: readonly SnapshotChunk[]): Promise<void> => {
+    async function* sent(): AsyncGenerator<SnapshotChunk> {
+      yield* chunks
+    }
+    await t.rejects(transfersOf().receive(message, sent()), { code: 'RAFT_SNAPSHOT_FAILED', message: why })
+  }
+  const [first, second] = [chunk(0, 3), chunk(3, 5)]
+  const long = new Uint8Array(20)
+  await fails(/damaged/, first, { ...second, crc32c: 1 })
+  await fails(/missing/, first, chunk(4, 5))
+  await fails(/missing/, first, { ...second, totalBytes: 6 })
+  await fails(/more than the limit/, { ...first, totalBytes: 1001 })
+  await fails(/longer than announced/, first, { ...second, bytes: long, crc32c: crc32c(long) })
+  await fails(/ended at byte 3 of 5/, first)
 })

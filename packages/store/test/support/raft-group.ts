@@ -1,6 +1,7 @@
 import { silentLogger } from '@waiter/base'
 import type { NodeId } from 'raft-ts'
-import { createIntervalTicker, MemoryDisk, MemoryLogStorage, type PeerAddress, TcpTransport } from 'raft-ts/node'
+import { createIntervalTicker, type PeerAddress, TcpTransport } from 'raft-ts/node'
+import { MemoryDisk, MemoryLogStorage } from '../../../raft-ts/test/node/support/memory-log-storage.ts'
 import type { ProposeOutcome, RaftStore, RaftStoreOptions } from '../../src/index.ts'
 import { openRaftStore } from '../../src/index.ts'
 

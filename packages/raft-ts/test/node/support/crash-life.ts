@@ -1,5 +1,6 @@
 import type { Prng } from '@waiter/base'
-import { isPromise, type Message, type NodeId } from '../../../src/index.ts'
+import type { Message, NodeId } from '../../../src/index.ts'
+import { isPromise } from '../../../src/message.ts'
 import type { FaultDisk, Loss } from './fault-disk.ts'
 import { put, TestCluster } from './test-cluster.ts'
 

@@ -1,11 +1,7 @@
-import type { Message, MsgSnap, NodeId, SnapshotChunk } from '../../../src/index.ts'
-import {
-  decodeMessages,
-  encodeMessages,
-  groupByReceiver,
-  type Transport,
-  type TransportHandler,
-} from '../../../src/node/index.ts'
+import type { Message, MsgSnap, NodeId } from '../../../src/index.ts'
+import { decodeMessages, encodeMessages, type Transport, type TransportHandler } from '../../../src/node/index.ts'
+import { groupByReceiver } from '../../../src/node/transport/tcp-transport.ts'
+import type { SnapshotChunk } from '../../../src/node/transport.ts'
 
 /** Connects nodes of one process. Everything passes through the wire format; nothing waits for a clock. */
 export class MemoryNetwork {

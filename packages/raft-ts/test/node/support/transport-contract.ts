@@ -1,7 +1,8 @@
 import { within } from '@waiter/testkit'
 import type { Test } from 'tap'
-import { crc32c, EMPTY_CONF, type Message, type MsgSnap, NO_DATA, type SnapshotChunk } from '../../../src/index.ts'
+import { crc32c, EMPTY_CONF, type Message, type MsgSnap, NO_DATA } from '../../../src/index.ts'
 import type { Transport, TransportHandler } from '../../../src/node/index.ts'
+import type { SnapshotChunk } from '../../../src/node/transport.ts'
 
 /** Transports of nodes 1 and 2 that know each other. */
 export interface TransportsUnderTest {

@@ -1,12 +1,16 @@
 import { assert, type Prng } from '@waiter/base'
-import { EMPTY_HARD_STATE, type Entry, type EntryId, type HardState, type LogIndex, type LogReader } from '../index.ts'
-import type { LogBatch, LogStorage, SnapshotId, SnapshotSink, SnapshotSource } from './log-storage.ts'
-import { LogMirror, type MirrorContent } from './mirror.ts'
+import {
+  EMPTY_HARD_STATE,
+  type Entry,
+  type EntryId,
+  type HardState,
+  type LogIndex,
+  type LogReader,
+} from '../../../src/index.ts'
+import type { LogBatch, LogStorage, SnapshotId, SnapshotSink, SnapshotSource } from '../../../src/node/log-storage.ts'
+import { LogMirror, type MirrorContent } from '../../../src/node/mirror.ts'
 
-/**
- * The disk of a `MemoryLogStorage`. It outlives the storage, as a disk outlives a process. Use it for tests, and for
- * nodes that may lose all data (they need a new id each time, rule D7).
- */
+/** The disk of a `MemoryLogStorage`. It outlives the storage, as a disk outlives a process. */
 export class MemoryDisk {
   #hardState: HardState = EMPTY_HARD_STATE
   #snapshot: SnapshotId | undefined
