@@ -2,7 +2,6 @@ import type { ClientConnection } from '../client/client-connection.ts'
 import type { ExchangeSide } from '../client/exchange-side.ts'
 import type { Claim, SharedResource } from '../contract/claim.ts'
 import type { Exchange, ForwardTarget, OwnResponse, StreamWriter } from '../contract/exchange.ts'
-import type { EngineContext } from '../engine/engine-context.ts'
 import { renderConnection, renderOwnHead } from '../engine/own-response.ts'
 import type { H1RequestHead } from '../h1/request-head.ts'
 import type { HeaderField } from '../h2/header-field.ts'
@@ -12,7 +11,7 @@ import { openUpstreamSide } from '../relay/open-upstream-side.ts'
 import { Relay, type RelayOwner } from '../relay/relay.ts'
 import { trailerFields } from '../relay/request-fields.ts'
 import { TranslatingClient } from '../relay/translating-client.ts'
-import { BodyReader, type TakePiece } from './body-reader.ts'
+import { BaseExchange, type BodySource } from './base-exchange.ts'
 import { type PieceSink, PieceWriter, toBytes } from './piece-writer.ts'
 
 /** A response with a body up to this size is written as one string. */
@@ -25,23 +24,14 @@ const TEXT_BODY_BYTES_MAX = 8 * 1024
 const WHOLE_CHUNKS = { isBetweenChunks: true }
 
 /** The exchange of an HTTP/1.x client. */
-export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
+export class Http1Exchange extends BaseExchange implements Exchange, ExchangeSide, RelayOwner {
   readonly client: ClientConnection
   readonly head: H1RequestHead
-  readonly context: EngineContext
-  readonly arrivedAtMs: number
-  onClientGone: (() => void) | null = null
-  isFinished = false
-  claimant: Claim | null = null
-  #relay: Relay<string> | Relay | null = null
-  #reader: BodyReader | null = null
-  #stream: PieceWriter | null = null
 
   constructor(client: ClientConnection, head: H1RequestHead) {
+    super(client.context)
     this.client = client
     this.head = head
-    this.context = client.context
-    this.arrivedAtMs = client.context.clock.nowMs()
   }
 
   get remoteAddress(): string {
@@ -72,10 +62,6 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     return this.head.hasWithheldFields
   }
 
-  get isWaiting(): boolean {
-    return this.#relay === null && !this.isFinished && this.#stream === null
-  }
-
   get heldBytes(): number {
     return this.head.text.length + this.client.heldBytes
   }
@@ -95,7 +81,7 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
       target.onOutcome({ kind: 'client-gone', phase: 'waiting' })
       return
     }
-    if (this.#relay !== null || this.client.body.hasBeenTaken) {
+    if (this.relay !== null || this.client.body.hasBeenTaken) {
       throw new Error(
         'forward() while another forward is in progress, or after the request body was consumed: answer with respond()',
       )
@@ -103,18 +89,18 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     const { client, head, context } = this
     if (target.protocol === 'h2c' || target.protocol === 'h2') {
       const relay = new Relay(this, new TranslatingClient(client, head), target, context.limits.relayBufferBytesMax)
-      this.#relay = relay
+      this.relay = relay
       relay.start(openUpstreamSide(context, target, head, relay))
     } else {
       const side = new DirectClient(client, head)
       const relay = new Relay(this, side, target, context.limits.writeBufferBytesMax)
-      this.#relay = relay
+      this.relay = relay
       relay.start(new DirectUpstream(side, target, relay))
     }
   }
 
   respond(response: OwnResponse): void {
-    if (!this.#claim()) return
+    if (!this.reserve()) return
     const { client, head } = this
     const body = toBytes(response.body)
     const isBodyless = response.status === 204 || response.status === 304
@@ -130,7 +116,7 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
 
   respondStream(response: Omit<OwnResponse, 'body'>): StreamWriter {
     const { client, head } = this
-    const isClaimed = this.#claim()
+    const isClaimed = this.reserve()
     const isBodyless = head.method === 'HEAD' || response.status === 204 || response.status === 304
     const isChunked = head.minorVersion === 1
     const stream = new PieceWriter({
@@ -152,41 +138,11 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     }
     const framing = isChunked && response.status !== 204 ? 'transfer-encoding: chunked\r\n' : ''
     const text = this.#renderHead(response, framing, isChunked)
-    this.#stream = stream
+    this.writer = stream
     client.hasResponseStarted = true
     if (isChunked && !isBodyless) client.chunks = WHOLE_CHUNKS
     client.writeText(text)
     return stream
-  }
-
-  readBody(limitBytes: number): Promise<Uint8Array> {
-    return this.#readBody(limitBytes)
-  }
-
-  async readBodyInPieces(limitBytes: number, take: TakePiece): Promise<void> {
-    await this.#readBody(limitBytes, { take, flow: this.client })
-  }
-
-  #readBody(limitBytes: number, handOn?: ConstructorParameters<typeof BodyReader>[2]): Promise<Uint8Array> {
-    const { client, head } = this
-    const onOver = (isUnusable: boolean, status: number, message: string): void => {
-      this.#reader = null
-      client.detachSink()
-      if (!isUnusable) return
-      this.isFinished = true
-      client.refuse(status, message, head)
-    }
-    const reader = new BodyReader(limitBytes, onOver, handOn)
-    if (this.isFinished) reader.failClientGone()
-    else if (this.#relay !== null) throw new Error('readBody() while a forward is in progress')
-    else if (client.body.isComplete) reader.onRequestEnd()
-    else if (head.contentLength > limitBytes) reader.failTooLarge()
-    else {
-      this.#reader = reader
-      client.attachSink(reader)
-      if (!client.body.isComplete && this.#reader === reader) client.sendContinue()
-    }
-    return reader.promise
   }
 
   requestTrailers(): readonly HeaderField[] {
@@ -197,61 +153,38 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     if (!this.isFinished) this.client.peekBody(callback)
   }
 
-  abort(): void {
-    if (this.isFinished) return
-    this.isFinished = true
-    this.#relay?.cancel()
-    this.#reader?.failClientGone()
-    this.client.breakOff(true)
-    this.#stream?.gone()
-  }
-
-  onForwardingOver(isExchangeOver: boolean): void {
-    this.#relay = null
-    if (isExchangeOver) this.isFinished = true
-  }
-
   onGone(): void {
     this.isFinished = true
-    this.#relay?.onClientGone()
-    this.#reader?.failClientGone()
-    this.#stream?.gone()
-    const { onClientGone } = this
-    this.onClientGone = null
-    onClientGone?.()
-  }
-
-  onDrain(): void {
-    this.#relay?.onClientDrain()
-    this.#stream?.drained()
+    this.relay?.onClientGone()
+    this.reportGone()
   }
 
   onTunnelBytes(bytes: Buffer): void {
     this.client.body.requestBytes += bytes.length
-    this.#relay?.onClientTunnelBytes(bytes)
+    this.relay?.onClientTunnelBytes(bytes)
   }
 
   onTunnelEnd(): void {
-    this.#relay?.onClientTunnelEnd()
+    this.relay?.onClientTunnelEnd()
   }
 
-  closeTunnel(): void {
-    this.#relay?.drainTunnel()
-  }
-
-  onTunnelDrain(): void {
-    this.#relay?.drainTunnel()
-  }
-
-  /** Reserves the exchange for a response that the proxy generates. Returns false if it is too late for one. */
-  #claim(): boolean {
-    if (this.isFinished || this.#stream !== null) return false
-    if (this.#relay !== null) {
-      if (this.#relay.hasResponse) return false
-      this.#relay.cancel()
+  protected bodySource(): BodySource {
+    const { client, head } = this
+    return {
+      get isRequestComplete() {
+        return client.body.isComplete
+      },
+      openBody: reader => client.attachSink(reader),
+      closeBody: () => client.detachSink(),
+      holdBody: () => client.holdBody(),
+      releaseBody: () => client.releaseBody(),
+      sendContinue: () => client.sendContinue(),
+      refuse: (status, message) => client.refuse(status, message, head),
     }
-    this.#reader?.failClientGone()
-    return !this.isFinished
+  }
+
+  protected breakOff(): void {
+    this.client.breakOff(true)
   }
 
   #renderHead(response: Omit<OwnResponse, 'body'>, framing: string, isFramed: boolean): string {

@@ -17,7 +17,7 @@ const GRPC_UNAVAILABLE = new HeaderField('grpc-status', '14')
 /** Receives the events of a client's stream: reset, writability and server drain. */
 export interface ClientStreamOwner {
   onStreamReset(reset: StreamReset): void
-  onStreamDrain(): void
+  onDrain(): void
   /** Closes an upgraded stream according to its protocol, because the engine is draining. */
   onTunnelDrain(): void
 }
@@ -267,7 +267,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
 
   onDrain(): void {
     if (this.#ownBody !== null) this.#sendOwnBody()
-    else this.owner.onStreamDrain()
+    else this.owner.onDrain()
   }
 
   onHead(): void {}

@@ -2,7 +2,7 @@ import type { Claim, Party, SharedResource } from '../contract/claim.ts'
 import type { Exchange, ForwardTarget, OwnResponse, StreamWriter } from '../contract/exchange.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import type { HoldingRequest } from '../engine/shares.ts'
-import { BodyReader, type TakePiece } from '../exchanges/body-reader.ts'
+import { BaseExchange, type BodySource } from '../exchanges/base-exchange.ts'
 import { PieceWriter, toBytes } from '../exchanges/piece-writer.ts'
 import { FieldCode } from '../h1/field-table.ts'
 import { ErrorCode, type HeaderField, type Http2RequestHead, type Http2Stream, type StreamReset } from '../h2/index.ts'
@@ -27,25 +27,16 @@ export interface Http2Peer {
 }
 
 /** The exchange of an HTTP/2 client: one stream. */
-export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, HoldingRequest {
+export class Http2Exchange extends BaseExchange implements Exchange, RelayOwner, ClientStreamOwner, HoldingRequest {
   readonly head: Http2RequestHead
-  readonly context: EngineContext
   readonly relayClient: Http2ClientStream
-  readonly arrivedAtMs: number
-  onClientGone: (() => void) | null = null
-  isFinished = false
-  claimant: Claim | null = null
   readonly #peer: Http2Peer
-  #relay: Relay | null = null
-  #reader: BodyReader | null = null
-  #writer: PieceWriter | null = null
 
   constructor(context: EngineContext, peer: Http2Peer, stream: Http2Stream, isEnd: boolean) {
-    this.context = context
+    super(context)
     this.#peer = peer
     this.head = stream.request!
     this.relayClient = new Http2ClientStream(context, stream, isEnd, this)
-    this.arrivedAtMs = context.clock.nowMs()
   }
 
   get remoteAddress(): string {
@@ -78,10 +69,6 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
     return false
   }
 
-  get isWaiting(): boolean {
-    return this.#relay === null && !this.isFinished && this.#writer === null
-  }
-
   get heldBytes(): number {
     const { hasBodyBeenTaken, requestBytes, stream } = this.relayClient
     return STREAM_BYTES + stream.heldBytes + (hasBodyBeenTaken ? 0 : requestBytes)
@@ -105,20 +92,20 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
       target.onOutcome({ kind: 'client-gone', phase: 'waiting' })
       return
     }
-    if (this.#relay !== null || this.relayClient.hasBodyBeenTaken) {
+    if (this.relay !== null || this.relayClient.hasBodyBeenTaken) {
       throw new Error(
         'forward() while another forward is in progress, or after the request body was consumed: answer with respond()',
       )
     }
     const { context, head } = this
     const relay = new Relay(this, this.relayClient, target, context.limits.relayBufferBytesMax)
-    this.#relay = relay
+    this.relay = relay
     relay.start(openUpstreamSide(context, target, head, relay))
   }
 
   respond(response: OwnResponse): void {
     const fields = renderOwnFields(this.context, response)
-    if (!this.#claim()) return
+    if (!this.reserve()) return
     this.isFinished = true
     this.relayClient.writeOwn(fields, toBytes(response.body))
     this.relayClient.finish()
@@ -126,7 +113,7 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
 
   respondStream(response: Omit<OwnResponse, 'body'>): StreamWriter {
     const fields = renderOwnFields(this.context, response)
-    const isClaimed = this.#claim()
+    const isClaimed = this.reserve()
     const { stream } = this.relayClient
     const writer = new PieceWriter({
       sink: {
@@ -151,40 +138,10 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
       queueMicrotask(() => writer.gone())
       return writer
     }
-    this.#writer = writer
+    this.writer = writer
     this.relayClient.hasResponseStarted = true
     stream.sendHead(fields, false)
     return writer
-  }
-
-  readBody(limitBytes: number): Promise<Uint8Array> {
-    return this.#readBody(limitBytes)
-  }
-
-  async readBodyInPieces(limitBytes: number, take: TakePiece): Promise<void> {
-    await this.#readBody(limitBytes, { take, flow: this.relayClient })
-  }
-
-  #readBody(limitBytes: number, handOn?: ConstructorParameters<typeof BodyReader>[2]): Promise<Uint8Array> {
-    const client = this.relayClient
-    const onOver = (isUnusable: boolean, status: number, message: string): void => {
-      this.#reader = null
-      client.closeBody()
-      if (!isUnusable) return
-      this.isFinished = true
-      client.refuse(status, message)
-    }
-    const reader = new BodyReader(limitBytes, onOver, handOn)
-    if (this.isFinished) reader.failClientGone()
-    else if (this.#relay !== null) throw new Error('readBody() while a forward is in progress')
-    else if (client.isRequestComplete) reader.onRequestEnd()
-    else if (this.head.contentLength > limitBytes) reader.failTooLarge()
-    else {
-      this.#reader = reader
-      client.openBody(reader)
-      if (!client.isRequestComplete && this.#reader === reader) client.sendContinue()
-    }
-    return reader.promise
   }
 
   requestTrailers(): readonly HeaderField[] {
@@ -195,54 +152,20 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
     if (!this.isFinished) this.relayClient.peekBody(callback)
   }
 
-  abort(): void {
-    if (this.isFinished) return
-    this.isFinished = true
-    this.#relay?.cancel()
-    this.#reader?.failClientGone()
-    this.relayClient.breakOff(ErrorCode.INTERNAL_ERROR)
-    this.#writer?.gone()
-  }
-
-  onForwardingOver(isExchangeOver: boolean): void {
-    this.#relay = null
-    if (isExchangeOver) this.isFinished = true
-  }
-
   onStreamReset(reset: StreamReset): void {
     this.isFinished = true
-    const relay = this.#relay
+    const relay = this.relay
     if (reset.cause === 'malformed') relay?.onRequestMalformed(reset.detail)
     else if (reset.cause === 'stalled') relay?.onClientStalled()
     else relay?.onClientGone()
-    this.#reader?.failClientGone()
-    this.#writer?.gone()
-    const { onClientGone } = this
-    this.onClientGone = null
-    onClientGone?.()
+    this.reportGone()
   }
 
-  onStreamDrain(): void {
-    this.#relay?.onClientDrain()
-    this.#writer?.drained()
+  protected bodySource(): BodySource {
+    return this.relayClient
   }
 
-  closeTunnel(): void {
-    this.#relay?.drainTunnel()
-  }
-
-  onTunnelDrain(): void {
-    this.#relay?.drainTunnel()
-  }
-
-  /** Reserves the exchange for a response that the proxy generates. Returns false if it is too late for one. */
-  #claim(): boolean {
-    if (this.isFinished || this.#writer !== null) return false
-    if (this.#relay !== null) {
-      if (this.#relay.hasResponse) return false
-      this.#relay.cancel()
-    }
-    this.#reader?.failClientGone()
-    return !this.isFinished
+  protected breakOff(): void {
+    this.relayClient.breakOff(ErrorCode.INTERNAL_ERROR)
   }
 }
