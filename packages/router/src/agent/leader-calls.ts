@@ -6,6 +6,7 @@ import {
   ClientPool,
   type ClusterView,
   type ControlLocator,
+  type CoordinatorServiceService,
   callUnary,
   type ExternalMetricsRow,
   fromServiceError,
@@ -21,21 +22,7 @@ import {
   toInstancesChange,
   toServiceView,
 } from '@waiter/protocol'
-import type {
-  AskRoutersResponse,
-  CoordinatorServiceClient,
-  DeleteServiceResponse,
-  ListLogsResponse,
-  ListServicesResponse,
-  PlaceTaskResponse,
-  ReadDemandResponse,
-  ReadLogResponse,
-  ReadOutputResponse,
-  ReportExternalMetricsResponse,
-  SignalInstanceResponse,
-  StartTaskResponse,
-  WatchInstancesResponse,
-} from '@waiter/protocol/messages'
+import type { CoordinatorServiceClient, WatchInstancesResponse } from '@waiter/protocol/messages'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition, TaskRequest } from '@waiter/services'
 import type { HistoryQuery, ServiceDetails, StatusChanges, StatusCursor, UsageHistory } from '@waiter/status'
@@ -54,7 +41,12 @@ const LISTING_SIZE = 16 * 1024 * 1024
 /** The error codes after which a call is retried with another leader. The call had no effect, or an unknown one. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
 
-type StartCall<Response> = ClientCall<CoordinatorServiceClient, Response>
+type Methods = typeof CoordinatorServiceService
+type UnaryName = Exclude<keyof Methods, 'attach' | 'watchInstances'>
+type RequestOf<Name extends UnaryName> = ReturnType<Methods[Name]['requestDeserialize']>
+type ResponseOf<Name extends UnaryName> = ReturnType<Methods[Name]['responseDeserialize']>
+/** The generated client, in a form from which the compiler can tell the messages of a method by its name. */
+type UnaryClient = { [Name in UnaryName]: ClientCall<RequestOf<Name>, ResponseOf<Name>> }
 
 export interface LeaderCallsOptions {
   readonly locator: ControlLocator
@@ -84,115 +76,93 @@ export class LeaderCalls implements LeaderApi {
         pieceSize: this.#options.listingSize ?? LISTING_SIZE,
         afterServiceId: services.at(-1)?.definition.id ?? '',
       }
-      const response = await this.#call<ListServicesResponse>((client, ...rest) =>
-        client.listServices(request, ...rest),
-      )
+      const response = await this.#call('listServices', request)
       services.push(...response.services.map(toServiceView))
       const { term, leaderId, routers, moreFollows } = response
       if (!moreFollows) return { term, leaderId, services, routers }
     }
   }
 
-  readStatus(cursor: StatusCursor): Promise<StatusChanges> {
-    return this.#callForJson((client, ...rest) => client.readStatus(cursor, ...rest))
+  async readStatus(cursor: StatusCursor): Promise<StatusChanges> {
+    return JSON.parse((await this.#call('readStatus', cursor)).json) as StatusChanges
   }
 
-  explainServices(serviceIds: readonly ServiceId[], token = ''): Promise<readonly ServiceDetails[]> {
-    return this.#callForJson((client, ...rest) =>
-      client.explainServices({ serviceIds: [...serviceIds], token }, ...rest),
-    )
+  async explainServices(serviceIds: readonly ServiceId[], token = ''): Promise<readonly ServiceDetails[]> {
+    const { json } = await this.#call('explainServices', { serviceIds: [...serviceIds], token })
+    return JSON.parse(json) as ServiceDetails[]
   }
 
   async deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }> {
     // The timeout covers the longest termination grace period (300 s), after which instances get SIGKILL.
     const DELETE_TIMEOUT_MS = 330_000
-    const response = await this.#call<DeleteServiceResponse>(
-      (client, ...rest) => client.deleteService({ serviceId }, ...rest),
-      DELETE_TIMEOUT_MS,
-    )
+    const response = await this.#call('deleteService', { serviceId }, DELETE_TIMEOUT_MS)
     return { isDeleted: response.deleted }
   }
 
   async listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
-    const response = await this.#call<ListLogsResponse>((client, ...rest) =>
-      client.listLogs({ serviceId, instanceId, path }, ...rest),
-    )
+    const response = await this.#call('listLogs', { serviceId, instanceId, path })
     return JSON.parse(response.entriesJson) as LogEntry[]
   }
 
-  async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
-    const request = { serviceId, instanceId, path, ...range }
-    return await this.#call<ReadLogResponse>((client, ...rest) => client.readLog(request, ...rest))
+  readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
+    return this.#call('readLog', { serviceId, instanceId, path, ...range })
   }
 
   async readOutput(query: OutputQuery): Promise<MergedOutput> {
-    const request = { queryJson: JSON.stringify(query) }
-    const response = await this.#call<ReadOutputResponse>((client, ...rest) => client.readOutput(request, ...rest))
+    const response = await this.#call('readOutput', { queryJson: JSON.stringify(query) })
     return JSON.parse(response.outputJson) as MergedOutput
   }
 
-  probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderApi['probeOutput']> {
-    return this.#callForJson((client, ...rest) => client.probeOutput({ queriesJson: JSON.stringify(queries) }, ...rest))
+  async probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderApi['probeOutput']> {
+    return JSON.parse((await this.#call('probeOutput', { queriesJson: JSON.stringify(queries) })).json)
   }
 
   async signalInstance({ kind, ...signal }: InstanceSignal): Promise<{ readonly isFound: boolean }> {
-    const response = await this.#call<SignalInstanceResponse>((client, ...rest) =>
-      client.signalInstance({ ...signal, signal: kind }, ...rest),
-    )
+    const response = await this.#call('signalInstance', { ...signal, signal: kind })
     return { isFound: response.found }
   }
 
-  withdrawVersion(wish: Parameters<LeaderApi['withdrawVersion']>[0]): ReturnType<LeaderApi['withdrawVersion']> {
-    return this.#callForJson((client, metadata, options, callback) =>
+  async withdrawVersion(wish: Parameters<LeaderApi['withdrawVersion']>[0]): ReturnType<LeaderApi['withdrawVersion']> {
+    const { json } = await this.#retry<{ json: string }>((client, metadata, options, callback) =>
       client.withdrawVersion(wish, metadata, options, (error, response) =>
         // A leader of 0.6.0 lacks this call.
         error?.code === status.UNIMPLEMENTED ? callback(null, { json: 'null' }) : callback(error, response),
       ),
     )
+    return JSON.parse(json)
   }
 
   async askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers> {
     // The leader stops waiting for routers after `timeoutMs`, and its response needs some more time to arrive.
     const ANSWER_SLACK_MS = 2_000
     const request = { topic, argumentJson: JSON.stringify(argument), timeoutMs }
-    const response = await this.#call<AskRoutersResponse>(
-      (client, ...rest) => client.askRouters(request, ...rest),
-      timeoutMs + ANSWER_SLACK_MS,
-    )
+    const response = await this.#call('askRouters', request, timeoutMs + ANSWER_SLACK_MS)
     return {
       answers: response.answers.map(({ routerId, answerJson }) => ({ routerId, answer: JSON.parse(answerJson) })),
       silentRouterIds: response.silentRouterIds,
     }
   }
 
-  readHistory(query: HistoryQuery): Promise<UsageHistory> {
-    return this.#callForJson((client, ...rest) => client.readHistory({ queryJson: JSON.stringify(query) }, ...rest))
+  async readHistory(query: HistoryQuery): Promise<UsageHistory> {
+    return JSON.parse((await this.#call('readHistory', { queryJson: JSON.stringify(query) })).json) as UsageHistory
   }
 
   async placeTask(definition: ServiceDefinition): Promise<string> {
-    const request = { definitionJson: JSON.stringify(definition) }
-    const call: StartCall<PlaceTaskResponse> = (client, ...rest) => client.placeTask(request, ...rest)
-    return (await this.#call(call, TASK_CALL_MS_MAX)).place
+    return (await this.#call('placeTask', { definitionJson: JSON.stringify(definition) }, TASK_CALL_MS_MAX)).place
   }
 
   async startTask(request: TaskRequest): Promise<string | undefined> {
-    const json = JSON.stringify(request)
-    const call: StartCall<StartTaskResponse> = (client, ...rest) => client.startTask({ json }, ...rest)
-    return (await this.#call(call, TASK_CALL_MS_MAX)).waiting || undefined
+    return (await this.#call('startTask', { json: JSON.stringify(request) }, TASK_CALL_MS_MAX)).waiting || undefined
   }
 
   async readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand> {
-    const response = await this.#call<ReadDemandResponse>((client, ...rest) =>
-      client.readDemand({ token, seconds, user }, ...rest),
-    )
+    const response = await this.#call('readDemand', { token, seconds, user })
     return JSON.parse(response.demandJson) as RecordedDemand
   }
 
   async reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }> {
-    const response = await this.#call<ReportExternalMetricsResponse>((client, ...rest) =>
-      client.reportExternalMetrics({ instances: rows.map(row => ({ reportJson: '', ...row })) }, ...rest),
-    )
-    return { isUsed: response.used }
+    const instances = rows.map(row => ({ reportJson: '', ...row }))
+    return { isUsed: (await this.#call('reportExternalMetrics', { instances })).used }
   }
 
   async *watchInstances(signal: AbortSignal): AsyncIterable<InstancesChange> {
@@ -225,8 +195,12 @@ export class LeaderCalls implements LeaderApi {
     return locator.leader() ?? locator.any()
   }
 
+  #call<Name extends UnaryName>(name: Name, request: RequestOf<Name>, timeoutMs?: number): Promise<ResponseOf<Name>> {
+    return this.#retry((client: UnaryClient, ...rest) => client[name](request, ...rest), timeoutMs)
+  }
+
   /** Calls the leader, and retries with the next one if leadership has changed. All calls are safe to repeat. */
-  async #call<Response>(start: StartCall<Response>, timeoutMs?: number): Promise<Response> {
+  async #retry<Response>(start: ClientCall<CoordinatorServiceClient, Response>, timeoutMs?: number): Promise<Response> {
     const { locator } = this.#options
     const giveUpAtMs = this.clock.nowMs() + LEADER_WAIT_MS
     for (;;) {
@@ -240,9 +214,5 @@ export class LeaderCalls implements LeaderApi {
         if (this.leaderAddress() === address) await leaderChange(locator, Math.min(leftMs, LEADER_RETRY_MS))
       }
     }
-  }
-
-  async #callForJson<Answer>(start: StartCall<{ json: string }>): Promise<Answer> {
-    return JSON.parse((await this.#call(start)).json) as Answer
   }
 }
