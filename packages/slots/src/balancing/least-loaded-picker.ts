@@ -1,7 +1,5 @@
-import type { Prng } from '@waiter/base'
+import { BucketPicker } from './bucket-picker.ts'
 import type { InstanceEntry } from './instance-entry.ts'
-import { LoadBuckets } from './load-buckets.ts'
-import type { Picker } from './picker.ts'
 
 /** The weight of the newest response in an instance's moving average of latency. */
 const NEWEST_WEIGHT = 1 / 8
@@ -26,37 +24,9 @@ const BOUNDS_MS: Float64Array = Float64Array.from(
  * Picks the fastest instance among those that are not much more loaded than the others. Ties go to the lowest share of
  * slots in use, then to the oldest. Expired instances come last (rules B4, B8, B9).
  */
-export class LeastLoadedPicker implements Picker {
-  readonly #fresh: LoadBuckets
-  readonly #expired: LoadBuckets
+export class LeastLoadedPicker extends BucketPicker {
   /** The typical response latency across all instances of the service. */
   #usualMs = 0
-
-  constructor(prng: Prng) {
-    this.#fresh = new LoadBuckets(prng)
-    this.#expired = new LoadBuckets(prng)
-  }
-
-  reset(): void {
-    this.#fresh.reset()
-    this.#expired.reset()
-  }
-
-  add(entry: InstanceEntry): void {
-    this.#bucketsOf(entry).add(entry)
-  }
-
-  remove(entry: InstanceEntry): void {
-    this.#bucketsOf(entry).remove(entry)
-  }
-
-  touch(entry: InstanceEntry): void {
-    this.#bucketsOf(entry).touch(entry)
-  }
-
-  pick(): InstanceEntry | undefined {
-    return this.#fresh.pick() ?? this.#expired.pick()
-  }
 
   observe(entry: InstanceEntry, latencyMs: number, isListed: boolean): void {
     if (latencyMs < LATENCY_MS_MAX) {
@@ -74,10 +44,6 @@ export class LeastLoadedPicker implements Picker {
     if (isListed) this.remove(entry)
     entry.latencyClass = latencyClass
     if (isListed) this.add(entry)
-  }
-
-  #bucketsOf(entry: InstanceEntry): LoadBuckets {
-    return entry.isExpired ? this.#expired : this.#fresh
   }
 }
 
