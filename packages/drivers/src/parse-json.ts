@@ -1,8 +1,6 @@
+import { attempt } from '@waiter/base'
+
 /** Parses JSON. Returns undefined if the text is invalid. */
 export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  return attempt(() => JSON.parse(text))
 }

@@ -4,7 +4,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs, utimes
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
-import { findDiskShortage, type MeasureDisk, WaiterError } from '@waiter/base'
+import { findDiskShortage, ignoreAbsence, type MeasureDisk, WaiterError } from '@waiter/base'
 import { hashOf, type ReleaseId } from '@waiter/services/release-record'
 import { signArchive } from './download.ts'
 import { releaseUnavailable } from './errors.ts'
@@ -196,9 +196,4 @@ export class ArchiveDirectory {
 /** Opens the file only when the first piece is asked for, so that an unused result holds no descriptor. */
 async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   yield* createReadStream(path, { highWaterMark: PIECE_BYTES })
-}
-
-function ignoreAbsence(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error
-  return undefined
 }

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto'
-import { closeSync, constants, lstatSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
+import { constants, lstatSync, readdirSync, readlinkSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { crc32, createGzip } from 'node:zlib'
+import { openFile } from '@waiter/base/node'
 import { type System, THIS_SYSTEM } from '@waiter/base/system'
 import type { ReleaseId } from '@waiter/services/release-record'
 import { Header, Pax } from 'tar/core/raw'
@@ -151,17 +152,13 @@ export function* writeHeader({ path, kind, bytes, isExecutable, target }: Entry)
 }
 
 function* readContent(directory: string, { path, bytes }: Entry): Generator<Uint8Array> {
-  const file = openSync(join(directory, path), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
-  try {
-    for (let at = 0; at < bytes;) {
-      const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, bytes - at))
-      const count = readSync(file, piece, 0, piece.length, at)
-      if (count === 0) throw refuseEntry(path, 'became shorter while it was packed. Try again')
-      at += count
-      yield piece.subarray(0, count)
-    }
-  } finally {
-    closeSync(file)
+  using file = openFile(join(directory, path), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+  for (let at = 0; at < bytes;) {
+    const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, bytes - at))
+    const count = readSync(file.fd, piece, 0, piece.length, at)
+    if (count === 0) throw refuseEntry(path, 'became shorter while it was packed. Try again')
+    at += count
+    yield piece.subarray(0, count)
   }
 }
 

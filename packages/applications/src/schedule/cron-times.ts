@@ -1,4 +1,4 @@
-import type { Millis } from '@waiter/base'
+import { attempt, type Millis } from '@waiter/base'
 import { formatIsoTime, type ScheduleEntry, zoneOf } from '@waiter/services'
 import { Cron } from 'croner'
 
@@ -45,10 +45,5 @@ function closeRanges(cron: string): string {
 }
 
 function isZone(timeZone: string): boolean {
-  try {
-    new Intl.DateTimeFormat('en-US', { timeZone })
-    return true
-  } catch {
-    return false
-  }
+  return attempt(() => new Intl.DateTimeFormat('en-US', { timeZone })) !== undefined
 }

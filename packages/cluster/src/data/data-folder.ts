@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { chmod, chown, mkdir, open, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
+import { ignoreAbsence } from '@waiter/base'
 
 /** Other users may pass through the folder to their own directory, but cannot list it or rename its entries. */
 const FOLDER_MODE = 0o711
@@ -40,13 +41,8 @@ export async function openFolder(folder: string): Promise<void> {
 
 /** Returns the id of the user who owns a directory, or undefined if there is no such directory. */
 export async function findDirectoryOwner(path: string): Promise<number | undefined> {
-  try {
-    const found = await stat(path)
-    return found.isDirectory() ? found.uid : undefined
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
-  }
+  const found = await stat(path).catch(ignoreAbsence)
+  return found?.isDirectory() ? found.uid : undefined
 }
 
 /**

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { decideDataClaim, noteGrant, type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/applications'
-import { type Logger, recordBusy, type Term, updateRecord } from '@waiter/base'
+import { attempt, type Logger, recordBusy, type Term, updateRecord } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
   type DataClaim,
@@ -89,11 +89,8 @@ export class DataRecords {
   /** Brings the cache up to date, as a new leader must, and returns the records as its scheduler needs them. */
   async openForLeader(term: Term): Promise<VolumeRecords> {
     for await (const { key, value, version } of this.#store.list(PREFIX)) {
-      try {
-        this.#mirror.learn(key.slice(PREFIX.length), value, version)
-      } catch {
-        // The watch logs an unreadable record. It must not keep this node from leading.
-      }
+      // The watch logs an unreadable record. It must not keep this node from leading.
+      attempt(() => this.#mirror.learn(key.slice(PREFIX.length), value, version))
     }
     return {
       fence: { term },

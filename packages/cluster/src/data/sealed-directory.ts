@@ -5,6 +5,7 @@
 //   NAME.kept/files/     the former data directory, if it had files
 import { chmod, mkdir, rename, rmdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { ignoreAbsence } from '@waiter/base'
 import { CONTAINER_DATA_PATH, nameKept } from '@waiter/services/data'
 import { findDirectoryOwner, flushDirectories } from './data-folder.ts'
 
@@ -28,7 +29,7 @@ export async function seal(path: string): Promise<void> {
   await flushDirectories([sealed, dirname(sealed)])
   await rmdir(path)
     .catch(error => (error.code === 'ENOTEMPTY' ? rename(path, locateFormer(sealed)) : Promise.reject(error)))
-    .catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
+    .catch(ignoreAbsence)
   await flushDirectories([sealed, dirname(sealed)])
 }
 

@@ -1,6 +1,6 @@
 import { mkdir, open, readdir, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { findDiskShortage, type MeasureDisk, WaiterError } from '@waiter/base'
+import { findDiskShortage, ignoreAbsence, type MeasureDisk, WaiterError } from '@waiter/base'
 import type { HistoryFolder } from '@waiter/protocol'
 
 const NAME = /^[\w-]{1,100}\.v\d+$/
@@ -24,12 +24,8 @@ export class HistoryDirectory implements HistoryFolder {
   }
 
   async list(): Promise<readonly string[]> {
-    try {
-      return (await readdir(this.#options.path)).filter(name => NAME.test(name))
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-      throw error
-    }
+    const names = (await readdir(this.#options.path).catch(ignoreAbsence)) ?? []
+    return names.filter(name => NAME.test(name))
   }
 
   async read(name: string, offset: number, length: number): Promise<Buffer> {

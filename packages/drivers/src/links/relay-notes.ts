@@ -4,6 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { attempt } from '@waiter/base'
 import { readStartTicks } from './start-ticks.ts'
 
 const SUFFIX = '.relay'
@@ -23,6 +24,7 @@ export function noteRelay(directory: string, relayPid: number, userPid: number):
 /** Kills the process whose relay has ended, so that a new one gets working links, and no other account gets its calls. */
 export function endUserOf(note: string): void {
   const { user } = readNote(note)
+  // The process may have ended, and the file may be gone.
   if (user.isRunning()) attempt(() => process.kill(user.pid, 'SIGKILL'))
   attempt(() => rmSync(note))
 }
@@ -58,13 +60,4 @@ function readNote(note: string) {
 /** A pid and a start time name a process only within one boot. */
 function readBootId(): string | undefined {
   return attempt(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
-}
-
-/** The process may have ended, and the file may be gone. */
-function attempt<Value>(work: () => Value): Value | undefined {
-  try {
-    return work()
-  } catch {
-    return undefined
-  }
 }

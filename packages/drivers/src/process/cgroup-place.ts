@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
+import { attempt } from '@waiter/base'
 
 /** A directory of the cgroup file system in which Waiter can create cgroups. */
 export interface CgroupPlace {
@@ -54,13 +55,7 @@ function offersMemory({ read }: CgroupFacts, folder: string): boolean {
 
 /** Reads the cgroup state that this process can see. */
 export function readCgroupFacts(): CgroupFacts {
-  const read = (path: string): string | undefined => {
-    try {
-      return readFileSync(path, 'utf8')
-    } catch {
-      return undefined
-    }
-  }
+  const read = (path: string): string | undefined => attempt(() => readFileSync(path, 'utf8'))
   return { membership: read('/proc/self/cgroup') ?? '', mounts: read('/proc/self/mountinfo') ?? '', read }
 }
 

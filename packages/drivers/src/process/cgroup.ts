@@ -1,6 +1,7 @@
 import { chownSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { attempt } from '@waiter/base'
 import type { UserIdentity } from './accounts.ts'
 import { readKernelFile } from './kernel-file.ts'
 
@@ -165,10 +166,6 @@ export async function moveToCgroup(path: string, pid: number): Promise<void> {
 
 /** Lists the folder itself, then its subfolders. */
 function listFolders(path: string): string[] {
-  try {
-    const entries = readdirSync(path, { withFileTypes: true })
-    return [path, ...entries.filter(entry => entry.isDirectory()).flatMap(({ name }) => listFolders(join(path, name)))]
-  } catch {
-    return []
-  }
+  const folders = attempt(() => readdirSync(path, { withFileTypes: true }))?.filter(entry => entry.isDirectory())
+  return folders === undefined ? [] : [path, ...folders.flatMap(({ name }) => listFolders(join(path, name)))]
 }

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Term } from '@waiter/base'
+import { attempt, type Term } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 import { type Fence, schedulerError } from '@waiter/schedulers'
 import { parseJson } from '../parse-json.ts'
@@ -81,10 +81,6 @@ interface GuardFields {
  * Reads a guard file. Returns undefined if it is missing or unreadable, which must not prevent services from starting.
  */
 function readFields(path: string): GuardFields | undefined {
-  try {
-    const value = parseJson(readFileSync(path, 'utf8'))
-    return typeof value === 'object' && value !== null ? value : undefined
-  } catch {
-    return undefined
-  }
+  const value = attempt(() => parseJson(readFileSync(path, 'utf8')))
+  return typeof value === 'object' && value !== null ? value : undefined
 }

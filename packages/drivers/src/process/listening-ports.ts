@@ -1,4 +1,6 @@
-import { closeSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
+import { readdirSync, readlinkSync, readSync } from 'node:fs'
+import { attempt } from '@waiter/base'
+import { openFile } from '@waiter/base/node'
 
 /** The limit on open files inspected across all processes. Inspecting this many takes about 3 ms. */
 const FILES_MAX = 1024
@@ -67,11 +69,7 @@ export function findSocketFiles(pids: readonly number[], inodes: readonly string
 
 /** Whether a path from `findSocketFiles` still leads to its socket. */
 export function isSocketFile(path: string, inode: string): boolean {
-  try {
-    return readlinkSync(path) === `socket:[${inode}]`
-  } catch {
-    return false
-  }
+  return attempt(() => readlinkSync(path)) === `socket:[${inode}]`
 }
 
 function readTable(path: string): ReadonlyMap<string, number> {
@@ -99,38 +97,28 @@ function parseTable(text: string): readonly (Listener & { readonly inode: string
 
 /** Yields the paths and targets of the symlinks in a directory. Links that vanish or are unreadable are skipped. */
 function* readLinks(folder: string, max: number): Generator<readonly [path: string, target: string]> {
-  let names: string[]
-  try {
-    names = readdirSync(folder)
-  } catch {
-    return
-  }
+  const names = attempt(() => readdirSync(folder)) ?? []
   for (const name of names.slice(0, max)) {
-    try {
-      yield [`${folder}/${name}`, readlinkSync(`${folder}/${name}`)]
-    } catch {
-      // The descriptor was closed in the meantime.
-    }
+    // The descriptor may have been closed in the meantime.
+    const target = attempt(() => readlinkSync(`${folder}/${name}`))
+    if (target !== undefined) yield [`${folder}/${name}`, target]
   }
 }
 
 /** Reads only the start of the table, which has the listening sockets. A busy machine has 100,000 other entries. */
 function readHead(path: string): string {
   const chunk = Buffer.allocUnsafe(TABLE_CHUNK_BYTES)
-  let file = -1
   let text = ''
   try {
-    file = openSync(path, 'r')
+    using file = openFile(path)
     // The kernel returns only complete lines.
     while (text.length < TABLE_BYTES_MAX && (text === '' || LISTENING_LAST.test(text))) {
-      const bytes = readSync(file, chunk, 0, chunk.length, null)
+      const bytes = readSync(file.fd, chunk, 0, chunk.length, null)
       if (bytes === 0) break
       text += chunk.toString('latin1', 0, bytes)
     }
   } catch {
     // The table does not exist, because the kernel has no IPv6 or the process has exited.
-  } finally {
-    if (file >= 0) closeSync(file)
   }
   return text
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { closeSync, constants, fstatSync, ftruncateSync, lstatSync, readSync, renameSync, rmSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
+import { attempt, tolerate } from '@waiter/base'
 import { CHUNK_BYTES_MAX } from '@waiter/schedulers/driver'
 import { openOwnFile } from './log-files.ts'
 
@@ -32,11 +33,8 @@ export async function rotateOutput(
   reader?: OutputReader,
 ): Promise<boolean> {
   const path = join(sandbox, name)
-  try {
-    if (lstatSync(path).size <= bytesMax) return false
-  } catch {
-    return false // removed by the instance
-  }
+  const size = attempt(() => lstatSync(path).size) // The instance may have removed the file.
+  if (size === undefined || size <= bytesMax) return false
   const source = openOwnFile(path, constants.O_RDWR)
   try {
     rmSync(`${path}.new`, { force: true, recursive: true })
@@ -45,7 +43,8 @@ export async function rotateOutput(
   } finally {
     closeSync(source)
   }
-  for (let copy = LOG_COPIES_KEPT; copy > 1; copy--) moveIfPresent(`${path}.${copy - 1}`, `${path}.${copy}`)
+  for (let copy = LOG_COPIES_KEPT; copy > 1; copy--)
+    tolerate(['ENOENT'], () => renameSync(`${path}.${copy - 1}`, `${path}.${copy}`))
   renameSync(`${path}.new`, `${path}.1`)
   return true
 }
@@ -107,13 +106,5 @@ async function copy(source: number, target: FileHandle, from: number, to: number
     if (bytes === 0) break
     await target.appendFile(chunk.subarray(0, bytes))
     at += bytes
-  }
-}
-
-function moveIfPresent(from: string, to: string): void {
-  try {
-    renameSync(from, to)
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause
   }
 }

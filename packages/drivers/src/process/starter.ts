@@ -1,5 +1,6 @@
 import { readlinkSync } from 'node:fs'
 import { basename } from 'node:path'
+import { attempt } from '@waiter/base'
 import { readKernelFile } from './kernel-file.ts'
 import { readStat } from './process-table.ts'
 
@@ -78,9 +79,5 @@ function readAncestor(pid: number): Ancestor | null {
 
 /** Reads the name of a process's executable. It is unreadable for other users' processes, such as init. */
 function readProgram(pid: number): string {
-  try {
-    return basename(readlinkSync(`/proc/${pid}/exe`))
-  } catch {
-    return ''
-  }
+  return attempt(() => basename(readlinkSync(`/proc/${pid}/exe`))) ?? ''
 }

@@ -10,7 +10,7 @@ import {
   statSync,
 } from 'node:fs'
 import { basename, join } from 'node:path'
-import type { InstanceId, Logger, ServiceId, WaiterError } from '@waiter/base'
+import { attempt, type InstanceId, type Logger, type ServiceId, type WaiterError } from '@waiter/base'
 import { type ReplaceOptions, replaceFile, withReserve } from '@waiter/base/node'
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -145,11 +145,7 @@ export class StateFiles {
 
   /** Removes the directory of a deleted service if it is empty. */
   removeServiceDirIfEmpty(id: ServiceId): void {
-    try {
-      rmdirSync(this.serviceDir(id))
-    } catch {
-      // The directory is not empty yet.
-    }
+    attempt(() => rmdirSync(this.serviceDir(id))) // The directory may not be empty yet.
   }
 
   listServiceIds(): ServiceId[] {

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@waiter/base'
+import { attempt, type Clock, type Logger } from '@waiter/base'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import { isAlive, type ProcessEntry } from './process-table.ts'
 import { type ProcessTree, processKey } from './process-tree.ts'
@@ -96,9 +96,6 @@ function signalGroup(tree: ProcessTree, signal: NodeJS.Signals): void {
 
 /** Sends a signal. It ignores a process that has exited or changed its user; the next scan shows what is left. */
 function signalOne(pid: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(pid, signal)
-  } catch {
-    // ESRCH means that the process has exited, and EPERM that it has changed its user.
-  }
+  // ESRCH means that the process has exited, and EPERM that it has changed its user.
+  attempt(() => process.kill(pid, signal))
 }

@@ -20,7 +20,7 @@ import {
 } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { formatBytes, WaiterError } from '@waiter/base'
+import { formatBytes, hasErrorCode, WaiterError } from '@waiter/base'
 import { walkTree } from '@waiter/drivers/process-parts'
 import { chooseEntry } from './choose-entries.ts'
 import { copyAttributes, copyWhole, findGroup, JOURNALS, look } from './copy-whole.ts'
@@ -148,7 +148,7 @@ async function walk(
           await visit({ path, at, stats })
         } catch (error) {
           // One application's files must not cost the others their backup.
-          if (['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+          if (hasErrorCode(error, 'ENOSPC', 'EDQUOT')) throw error
           return void note(path)
         }
         if (!stats.isDirectory()) return undefined

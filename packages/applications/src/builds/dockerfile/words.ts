@@ -1,3 +1,4 @@
+import { attempt } from '@waiter/base'
 import { applyPattern } from './patterns.ts'
 
 /** Thrown for an instruction that Waiter does not build. `atLine` turns it into a `DockerfileProblem`. */
@@ -115,12 +116,8 @@ export function splitAssignment(word: string): readonly [string, string | undefi
 }
 
 export function parseList(text: string): readonly string[] | undefined {
-  try {
-    const list: unknown = JSON.parse(text)
-    return Array.isArray(list) && list.every(item => typeof item === 'string') ? list : undefined
-  } catch {
-    return undefined
-  }
+  const list: unknown = attempt(() => JSON.parse(text))
+  return Array.isArray(list) && list.every(item => typeof item === 'string') ? list : undefined
 }
 
 /** Writes a JSON list in which no engine finds a here-document or the end of a line. */

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { attempt } from '@waiter/base'
 import type { ObjectReconcilerOptions } from './object-reconciler.ts'
 import type { ObjectTokens } from './object-tokens.ts'
 
@@ -6,11 +7,7 @@ const OWN_NAMESPACE_FILE = '/var/run/secrets/kubernetes.io/serviceaccount/namesp
 
 /** Returns the namespace of Waiter's own pod, or undefined if Waiter does not run in one. */
 export function readOwnNamespace(): string | undefined {
-  try {
-    return readFileSync(OWN_NAMESPACE_FILE, 'utf8').trim()
-  } catch {
-    return undefined
-  }
+  return attempt(() => readFileSync(OWN_NAMESPACE_FILE, 'utf8').trim())
 }
 
 /** Starts the reconciler as soon as a namespace is listed, or may be selected. Until then, objects cost nothing. */

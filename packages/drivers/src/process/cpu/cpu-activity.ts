@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs'
+import { attempt } from '@waiter/base'
 import { readKernelFile } from '../kernel-file.ts'
 import type { ProcessStat } from '../process-table.ts'
 
@@ -32,9 +33,5 @@ export function readCpuWaitMs(processes: readonly ProcessStat[]): number {
 
 /** Returns no thread if the process has exited. */
 export function listThreads(pid: number): readonly number[] {
-  try {
-    return readdirSync(`/proc/${pid}/task`).map(Number)
-  } catch {
-    return []
-  }
+  return attempt(() => readdirSync(`/proc/${pid}/task`).map(Number)) ?? []
 }

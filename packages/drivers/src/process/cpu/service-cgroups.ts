@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import { chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { basename, dirname, join } from 'node:path'
+import { attempt } from '@waiter/base'
 import type { UserIdentity } from '../accounts.ts'
 import { type CgroupFacts, type CgroupPlace, locateCgroup } from '../cgroup-place.ts'
 import { readKernelFile } from '../kernel-file.ts'
@@ -171,22 +172,13 @@ export function removeProvided(folders: readonly string[]): void {
 }
 
 function removeFolders(folders: readonly string[]): void {
-  for (const folder of folders) {
-    try {
-      rmdirSync(folder)
-    } catch {
-      // The cgroup is in use, or gone.
-    }
-  }
+  // A cgroup may be in use, or gone.
+  for (const folder of folders) attempt(() => rmdirSync(folder))
 }
 
 export function listFolders(parent: string): readonly string[] {
-  try {
-    const entries = readdirSync(parent, { withFileTypes: true })
-    return entries.filter(entry => entry.isDirectory()).map(({ name }) => join(parent, name))
-  } catch {
-    return [] // The cgroup is gone.
-  }
+  const entries = attempt(() => readdirSync(parent, { withFileTypes: true })) ?? [] // The cgroup may be gone.
+  return entries.filter(entry => entry.isDirectory()).map(({ name }) => join(parent, name))
 }
 
 function enable(folder: string, controllers: string): void {

@@ -1,6 +1,6 @@
 import { chmodSync, lstatSync, mkdirSync, readdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { Logger } from '@waiter/base'
+import { type Logger, tolerate } from '@waiter/base'
 import { HIDDEN_DATA_DIR, withReserve } from '@waiter/base/node'
 import { DATA_FOLDER, DOTLESS_FOLDER, DOTLESS_MARK } from '@waiter/services'
 import { KEPT_FOLDER, KEPT_HOME } from '@waiter/services/data'
@@ -141,9 +141,5 @@ function provideDirectory(path: string, mode: number): void {
 }
 
 function create(path: string, make: (path: string) => void): void {
-  try {
-    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) make(path)
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== 'EEXIST') throw cause
-  }
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) tolerate(['EEXIST'], () => make(path))
 }

@@ -1,4 +1,5 @@
 import { lstatSync, type Stats } from 'node:fs'
+import { attempt } from '@waiter/base'
 import { judgeByName } from '@waiter/services/data'
 import { OUTPUT_FILES } from './sandbox-content.ts'
 import { isDatabase, type WalkedEntry, walkTree } from './walk-tree.ts'
@@ -104,11 +105,7 @@ async function list(
 
 /** This is many times cheaper than a call in another thread, and the walk pauses after every few entries. */
 function look(at: string): Stats | undefined {
-  try {
-    return lstatSync(at)
-  } catch {
-    return undefined
-  }
+  return attempt(() => lstatSync(at))
 }
 
 function judge(path: string, isDirectory: boolean, only: string | undefined): ReturnType<typeof judgeByName> {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Copy, placeInImage, type Tenant } from '@waiter/applications'
-import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
+import { BoundedMap, ignoreAbsence, type Millis, type ServiceId } from '@waiter/base'
 import type { ContainerFileHooks, EngineClient, NamedContainer } from '@waiter/drivers/container-parts'
 import { unlessGone } from '@waiter/drivers/container-parts'
 import { pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
@@ -80,7 +80,7 @@ export class ContainerFiles implements ContainerFileHooks {
 
   async findCopies(tenant: Tenant, path: string): Promise<readonly SavedCopy[]> {
     const folder = this.#locate(tenant, path)
-    const names = await readdir(folder).catch(error => (error.code === 'ENOENT' ? [] : Promise.reject(error)))
+    const names = (await readdir(folder).catch(ignoreAbsence)) ?? []
     const describe = async (id: string): Promise<SavedCopy> => {
       const { size, mtime } = await stat(join(folder, id))
       return { id, archive: join(folder, id), bytes: size, changedAt: mtime.toISOString(), isInUse: false }

@@ -4,7 +4,7 @@ import { chmod, lstat, mkdir, readdir, realpath, rename } from 'node:fs/promises
 import { basename, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { chooseCopy, listLastingVolumes, noteTaken, type TakenCopy, type Tenant } from '@waiter/applications'
-import { BoundedMap } from '@waiter/base'
+import { BoundedMap, ignoreAbsence } from '@waiter/base'
 import type { HostEngine } from '@waiter/drivers/container-parts'
 import { removeContainer, unlessGone } from '@waiter/drivers/container-parts'
 import type { PendingStart, StartAdditions, StartStep } from '@waiter/drivers/process-parts'
@@ -188,7 +188,7 @@ export class KeptMountsStep implements StartStep {
 
 /** The engine would follow a link on the host. Only Waiter can write the parent, so the answer stays true. */
 async function requireDirectory(place: string, { token }: Tenant, path: string): Promise<{ readonly uid: number }> {
-  const stats = await lstat(place).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
+  const stats = await lstat(place).catch(ignoreAbsence)
   if (stats?.isDirectory()) return stats
   throw dataUnavailable(DATA_PROBLEMS.noDirectory(token, path))
 }

@@ -4,6 +4,7 @@ import { open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import { ignoreAbsence } from '@waiter/base'
 import type { PendingStart, StartAdditions, StartStep } from '@waiter/drivers/process-parts'
 import { parseJson, removeTreeNow } from '@waiter/drivers/process-parts'
 import type { ServiceDefinition } from '@waiter/services'
@@ -81,7 +82,7 @@ export class RecoveryStep implements StartStep {
 }
 
 async function runWorker(job: PutBackJob, path: string, claim: Claim, signal: AbortSignal): Promise<RecoveryState> {
-  await using archive = await open(path).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
+  await using archive = await open(path).catch(ignoreAbsence)
   if (archive === undefined) return { state: 'failed', message: 'the host has lost their archive' }
   const child = spawn(process.execPath, [WORKER, JSON.stringify(job)], {
     cwd: '/',

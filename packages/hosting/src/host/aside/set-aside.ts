@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { chmod, lstat, readdir } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { hasErrorCode, ignoreAbsence } from '@waiter/base'
 import { withReserve } from '@waiter/base/node'
 import { openDirectory, pathOf, removeTreeNow } from '@waiter/drivers/process-parts'
 import { flushTree } from '../kept/flush-tree.ts'
@@ -86,7 +87,7 @@ export class SetAside {
   async #take(directory: string, given: Origin | undefined, options: TakeOptions): Promise<void> {
     const label = this.findLabel(directory)
     const origin = label ?? given
-    const stats = await lstat(directory).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
+    const stats = await lstat(directory).catch(ignoreAbsence)
     if (origin !== undefined && stats?.isDirectory()) {
       const known = label?.id ?? options.id
       const id = known === undefined || existsSync(this.pathOf(known)) ? createId() : known
@@ -110,7 +111,7 @@ export class SetAside {
       await moveEach(pathOf(source), names, part)
     } catch (error) {
       // A user other than root cannot move a read-only directory.
-      if (!['EXDEV', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+      if (!hasErrorCode(error, 'EXDEV', 'EACCES')) throw error
       await this.#copy(directory, record, part)
     }
     withReserve('all', () => renameSync(part, target))

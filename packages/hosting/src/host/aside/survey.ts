@@ -2,6 +2,7 @@
 import type { Stats } from 'node:fs'
 import { lstat, readlink, rmdir, unlink } from 'node:fs/promises'
 import { isGeneratedAsset, suggestKeptPaths } from '@waiter/applications'
+import { ignoreAbsence } from '@waiter/base'
 import { hashFile, isDatabase, type WalkedEntry, walkTree } from '@waiter/drivers/process-parts'
 import {
   type AsideContent,
@@ -79,7 +80,7 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
     if (left-- <= 0) return 'leave'
     // A name that is not UTF-8 cannot be opened by its text.
     hasGaps ||= names.length >= DEPTH_MAX || kind.name.includes('\uFFFD')
-    const stats = await lstat(at).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
+    const stats = await lstat(at).catch(ignoreAbsence)
     if (stats === undefined) return undefined
     if (stats.isDirectory()) {
       // Some databases need their empty directories.

@@ -6,6 +6,7 @@
  */
 import { linkSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { flushPath } from '@waiter/base/node'
 import { OUTPUT_NAMES } from '@waiter/drivers/process-parts'
 import { beginsAsDirectory, KEPT_FOLDER, KEPT_HOME, withoutSlash } from '@waiter/services/data'
 import { isSameMount } from '../releases/release-folders.ts'
@@ -19,7 +20,6 @@ import {
   copy,
   copyEntry,
   endingsOf,
-  flush,
   hasPlainParents,
   look,
   makeEmpty,
@@ -82,12 +82,12 @@ function draftFiles(
     // The link to a file leads nowhere until the application creates it.
     if (readdirSync(draft).length === 0 && path !== KEPT_HOME && beginsAsDirectory(path))
       mkdirSync(join(draft, basename(path)))
-    flush(draft)
+    flushPath(draft)
     renameSync(draft, holder)
   } finally {
     remove(draft)
   }
-  for (const directory of [dirname(holder), dataDirectory]) flush(directory)
+  for (const directory of [dirname(holder), dataDirectory]) flushPath(directory)
   if (moves) for (const source of sources) removeLinked(source, join(holder, basename(source)))
 }
 
@@ -98,7 +98,7 @@ export function finishArrivals(dataDirectory: string): void {
   for (const name of readdirSync(arrivals))
     if (!removeIfEmpty(join(arrivals, name))) renameSync(join(arrivals, name), join(kept, name))
   removeIfEmpty(arrivals)
-  for (const directory of [kept, dataDirectory]) flush(directory)
+  for (const directory of [kept, dataDirectory]) flushPath(directory)
 }
 
 function listSources({ path, from }: FirstCopy): readonly string[] {
@@ -116,9 +116,9 @@ function listSources({ path, from }: FirstCopy): readonly string[] {
 function moveDirectory(source: string, dataDirectory: string, path: string): boolean {
   const arrival = join(dataDirectory, ARRIVALS, basename(locateHolder('', path)))
   mkdirSync(arrival, { recursive: true, mode: 0o700 })
-  for (const directory of [dirname(arrival), dirname(dirname(arrival)), dataDirectory]) flush(directory)
+  for (const directory of [dirname(arrival), dirname(dirname(arrival)), dataDirectory]) flushPath(directory)
   const hasMoved = unlessRefused(() => move(source, join(arrival, basename(source))))
-  for (const directory of [arrival, dirname(source)]) flush(directory)
+  for (const directory of [arrival, dirname(source)]) flushPath(directory)
   finishArrivals(dataDirectory)
   return hasMoved
 }
@@ -138,7 +138,7 @@ function linkTree(from: string, to: string, leftOut: readonly string[]): void {
   if (stats.isDirectory()) {
     copyEntry(from, to, stats)
     for (const name of readdirSync(from)) linkTree(join(from, name), join(to, name), leftOut)
-    flush(to)
+    flushPath(to)
   } else if (!stats.isFile() || !unlessRefused(() => linkSync(from, to))) copy(from, to)
 }
 

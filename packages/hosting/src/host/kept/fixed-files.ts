@@ -6,6 +6,7 @@
  */
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { flushPath } from '@waiter/base/node'
 import { KEPT_FOLDER, liesIn, overlaps } from '@waiter/services/data'
 import { copyCode, locateCodeFiles, readCodeFiles, removeCode } from './code-files.ts'
 import { CODE_FILE, type FixedCode, NEXT, readFixedCode } from './fixed-state.ts'
@@ -22,7 +23,6 @@ import {
 } from './kept-layout.ts'
 import {
   endingsOf,
-  flush,
   hasPlainParents,
   look,
   makeEmpty,
@@ -77,7 +77,7 @@ function requireMovable(dataDirectory: string, path: string): void {
 
 export function changeCode(dataDirectory: string): void {
   renameSync(join(dataDirectory, DRAFT), join(dataDirectory, NEXT))
-  flush(join(dataDirectory, KEPT_FOLDER))
+  flushPath(join(dataDirectory, KEPT_FOLDER))
   repair(dataDirectory)
 }
 
@@ -91,14 +91,14 @@ export function repair(dataDirectory: string): void {
   if (coming !== undefined) {
     const replacesCode = look(locateCodeFiles(next)) !== undefined
     clear(dataDirectory, coming, replacesCode)
-    flush(fixed)
+    flushPath(fixed)
     if (replacesCode) renameSync(locateCodeFiles(next), locateCodeFiles(kept))
     renameSync(join(next, CODE_FILE), join(kept, CODE_FILE))
-    flush(kept)
+    flushPath(kept)
   }
   if (look(join(next, NEW_CODE)) !== undefined) bring(join(next, NEW_CODE), fixed)
   for (const path of readFixedCode(dataDirectory)?.paths ?? []) moveIn(dataDirectory, path)
-  for (const directory of [fixed, dataDirectory]) flush(directory)
+  for (const directory of [fixed, dataDirectory]) flushPath(directory)
   rmSync(next, { recursive: true, force: true })
 }
 
@@ -144,7 +144,7 @@ function moveIn(dataDirectory: string, path: string): void {
   merge(kept, place, join(dataDirectory, REPLACED_FOLDER, path))
   // A tag may be using this link, so it comes at once.
   symlinkSync(locateInFixed('../..', path), kept)
-  for (const path of [place, kept]) flush(dirname(path))
+  for (const path of [place, kept]) flushPath(dirname(path))
 }
 
 function moveOut(dataDirectory: string, path: string): void {
@@ -152,7 +152,7 @@ function moveOut(dataDirectory: string, path: string): void {
   if (isInFixed(dataDirectory, path)) rmSync(kept)
   if (hasPlainParents(join(dataDirectory, FIXED_FOLDER), path))
     merge(locateInFixed(dataDirectory, path), kept, join(dataDirectory, REPLACED_FOLDER, path))
-  flush(dirname(kept))
+  flushPath(dirname(kept))
 }
 
 /** Adds the files that SQLite has beside a database. A task may have them open while the code changes. */

@@ -1,9 +1,10 @@
 // Gives a kept HOME a path without a dot. It runs as the service's user, and can be repeated after a crash at any line.
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { flushPath } from '@waiter/base/node'
 import { KEPT_HOME } from '@waiter/services/data'
 import { HOME_FOLDER, hasHomeFolder, locateHolder, REPLACED_FOLDER } from './kept-layout.ts'
-import { flush, merge } from './trees.ts'
+import { merge } from './trees.ts'
 
 /** Moves the files out of `.kept`, and leaves a link for stored paths. Those of a restored older backup are merged. */
 export function bringHome(dataDirectory: string): void {
@@ -14,5 +15,5 @@ export function bringHome(dataDirectory: string): void {
     symlinkSync(join('..', HOME_FOLDER), holder)
   }
   mkdirSync(home, { recursive: true, mode: 0o700 })
-  for (const directory of [dirname(holder), dataDirectory]) flush(directory)
+  for (const directory of [dirname(holder), dataDirectory]) flushPath(directory)
 }

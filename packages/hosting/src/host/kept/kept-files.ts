@@ -1,6 +1,8 @@
 // The file operations behind `keep`. They run as the service's user, and each can be repeated after a crash at any line.
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
+import { tolerate } from '@waiter/base'
+import { flushPath } from '@waiter/base/node'
 import { withoutSlash } from '@waiter/services/data'
 import {
   DRAFT,
@@ -15,7 +17,7 @@ import {
 } from './kept-layout.ts'
 import { resolveMovedLinks } from './moved-links.ts'
 import { leadsToHolder, listPathsBelow } from './nested-state.ts'
-import { endingsOf, flush, hasPlainParents, look, makeEmpty, merge, move, moveAside, remove, share } from './trees.ts'
+import { endingsOf, hasPlainParents, look, makeEmpty, merge, move, moveAside, remove, share } from './trees.ts'
 
 /** Puts a link to the kept files into a release. What the release has there is moved aside. */
 export function link(release: string, dataDirectory: string, path: string, isOptional = false): void {
@@ -74,7 +76,7 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
     share(`${place}-shm`, `${kept}-shm`)
     rmSync(`${place}-shm`)
   }
-  flush(dirname(kept))
+  flushPath(dirname(kept))
   // An instance may be reading the file, so the link takes its place in one step. A later save waits for the next rescue.
   if (rescued?.isFile() && endingsOf(place).length === 1) {
     remove(original)
@@ -88,12 +90,8 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
     remove(original + end)
     move(place + end, original + end)
   }
-  try {
-    symlinkSync(locateKept(dataDirectory, path), place)
-  } catch (error) {
-    // An instance has made the directory again, which the next rescue takes.
-    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
-  }
+  // An instance may have made the directory again, which the next rescue takes.
+  tolerate(['EEXIST'], () => symlinkSync(locateKept(dataDirectory, path), place))
   // An instance may have added files meanwhile.
   share(original, kept)
 }

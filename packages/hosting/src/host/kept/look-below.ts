@@ -1,19 +1,11 @@
 // Root looks into a user's directory with these functions. They follow no link below it, even one that appears meanwhile.
-import {
-  closeSync,
-  constants,
-  fstatSync,
-  lstatSync,
-  opendirSync,
-  openSync,
-  readlinkSync,
-  readSync,
-  type Stats,
-} from 'node:fs'
+import { constants, fstatSync, lstatSync, opendirSync, readlinkSync, readSync, type Stats } from 'node:fs'
+import { tolerate } from '@waiter/base'
+import { openFile } from '@waiter/base/node'
 import { parseJson } from '@waiter/drivers/process-parts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
-const ABSENT: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ELOOP', 'EINVAL', 'ENXIO']
+const ABSENT: readonly string[] = ['ENOENT', 'ENOTDIR', 'ELOOP', 'EINVAL', 'ENXIO']
 const JSON_BYTES_MAX = 512 * 1024
 
 export function lookBelow(root: string, path: string): Stats | undefined {
@@ -27,13 +19,9 @@ export function readLinkBelow(root: string, path: string): string | undefined {
 /** Lists the first names in a directory. */
 export function listBelow(root: string, path: string, namesMax: number): readonly string[] {
   const names: string[] = []
-  const folder = reach(root, `${path}/.`, place => opendirSync(place))
-  try {
-    for (let entry = folder?.readSync(); entry && names.length < namesMax; entry = folder?.readSync())
-      names.push(entry.name)
-  } finally {
-    folder?.closeSync()
-  }
+  using folder = reach(root, `${path}/.`, place => opendirSync(place))
+  for (let entry = folder?.readSync(); entry && names.length < namesMax; entry = folder?.readSync())
+    names.push(entry.name)
   return names
 }
 
@@ -50,38 +38,24 @@ export function readJsonBelow(root: string, path: string, bytesMax: number = JSO
 /** Lends the descriptor of a regular file. */
 export function withFileBelow<T>(root: string, path: string, use: (file: number) => T): T | undefined {
   return reach(root, path, place => {
-    const file = openSync(place, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
-    try {
-      return fstatSync(file).isFile() ? use(file) : undefined
-    } finally {
-      closeSync(file)
-    }
+    using file = openFile(place, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
+    return fstatSync(file.fd).isFile() ? use(file.fd) : undefined
   })
 }
 
 /** Returns undefined if an application has closed the file, or a directory above it, to Waiter. */
 export function unlessClosed<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EACCES') return undefined
-    throw error
-  }
+  return tolerate(['EACCES'], read)
 }
 
 function reach<T>(root: string, path: string, use: (place: string) => T): T | undefined {
-  const opened: number[] = []
-  try {
+  using opened = new DisposableStack()
+  return tolerate(ABSENT, () => {
     let place = `${root}/.`
     for (const name of path.split('/')) {
-      opened.push(openSync(place, O_RDONLY | O_DIRECTORY | O_NOFOLLOW))
-      place = `/proc/self/fd/${opened.at(-1)}/${name}`
+      const { fd } = opened.use(openFile(place, O_RDONLY | O_DIRECTORY | O_NOFOLLOW))
+      place = `/proc/self/fd/${fd}/${name}`
     }
     return use(place)
-  } catch (error) {
-    if (ABSENT.includes((error as NodeJS.ErrnoException).code)) return undefined
-    throw error
-  } finally {
-    for (const file of opened) closeSync(file)
-  }
+  })
 }

@@ -1,6 +1,7 @@
 // Completes the draft of a first copy from further copies of its path. It runs as the service's user.
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
+import { flushPath } from '@waiter/base/node'
 import { KEPT_FOLDER, liesIn } from '@waiter/services/data'
 import { isSameMount } from '../releases/release-folders.ts'
 import { hasWritten, readCodeFiles } from './code-files.ts'
@@ -8,7 +9,7 @@ import { FIXED_FOLDER, listParents } from './kept-layout.ts'
 import { listInnerPaths } from './nested-state.ts'
 import { listOwn } from './shipped-files.ts'
 import type { Shipment } from './shipped-state.ts'
-import { endingsOf, flush, hasPlainParents, look, requireRoom, share } from './trees.ts'
+import { endingsOf, hasPlainParents, look, requireRoom, share } from './trees.ts'
 
 const JOURNAL = /-(?:wal|journal|shm)$/
 const DATABASE_ENDINGS: readonly string[] = ['', '-wal', '-journal', '-shm']
@@ -75,7 +76,7 @@ export function mergeCopies(
       if (!look(placeOf(name) + end)?.isDirectory()) rmSync(placeOf(name) + end, { force: true })
     for (const end of endingsOf(join(from, name))) share(join(from, name) + end, placeOf(name) + end)
   }
-  for (const name of directories) flush(placeOf(name))
+  for (const name of directories) flushPath(placeOf(name))
 }
 
 function isJournal(place: string): boolean {

@@ -2,8 +2,10 @@
 // repeated after a crash at any line.
 import { readdirSync, readlinkSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { tolerate } from '@waiter/base'
+import { flushPath } from '@waiter/base/node'
 import { isLinkReplaced, listNoted, locateKept, locateRealKept } from './kept-layout.ts'
-import { copy, flush, look, share } from './trees.ts'
+import { copy, look, share } from './trees.ts'
 
 /**
  * An application that renames a kept file, as to make a backup, moves only the link. This puts the file in the link's
@@ -24,17 +26,11 @@ export function resolveMovedLinks(release: string, dataDirectory: string): void 
       if (isLinkReplaced(release, path)) share(file, draft)
       else copy(file, draft)
       renameSync(draft, place)
-      flush(folder)
+      flushPath(folder)
     }
 }
 
 function listLinks(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder, { withFileTypes: true }).flatMap(one =>
-      one.isSymbolicLink() ? join(folder, one.name) : [],
-    )
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'].includes((error as NodeJS.ErrnoException).code ?? '')) return []
-    throw error
-  }
+  const entries = tolerate(['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'], () => readdirSync(folder, { withFileTypes: true }))
+  return (entries ?? []).flatMap(one => (one.isSymbolicLink() ? join(folder, one.name) : []))
 }

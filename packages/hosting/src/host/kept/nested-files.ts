@@ -4,12 +4,13 @@
  */
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
+import { flushPath } from '@waiter/base/node'
 import { beginsAsDirectory, KEPT_FOLDER, overlaps } from '@waiter/services/data'
 import { changeCode, draftPaths } from './fixed-files.ts'
 import { CODE_FILE, readFixedCode } from './fixed-state.ts'
 import { DRAFT, isForwarded, locateKept, REPLACED_FOLDER } from './kept-layout.ts'
 import { findNestedMove, hasUnfinishedMove, leadsToHolder, MOVE_FILE, type NestedMove } from './nested-state.ts'
-import { flush, hasPlainParents, look, makeWritable, merge, saveJson } from './trees.ts'
+import { hasPlainParents, look, makeWritable, merge, saveJson } from './trees.ts'
 
 const MOVES_MAX = 1_000
 const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EXDEV', 'EBUSY']
@@ -41,7 +42,7 @@ function leaveFixedDirectory(dataDirectory: string, outer: string): void {
   if (!code?.paths.some(path => overlaps(path, outer))) return
   const paths = code.paths.filter(path => !overlaps(path, outer))
   draftPaths(dataDirectory, { ...code, earlierVersion: code.version, paths })
-  for (const path of [join(DRAFT, CODE_FILE), DRAFT]) flush(join(dataDirectory, path))
+  for (const path of [join(DRAFT, CODE_FILE), DRAFT]) flushPath(join(dataDirectory, path))
   changeCode(dataDirectory)
 }
 
@@ -74,13 +75,13 @@ function moveFiles(dataDirectory: string, move: NestedMove): void {
     if (isLink(to)) rmSync(to)
     merge(from, to, join(dataDirectory, REPLACED_FOLDER, inner))
     if (to === own && look(own) === undefined && beginsAsDirectory(inner)) mkdirSync(own)
-    flush(dirname(to))
+    flushPath(dirname(to))
     // Links in releases, and paths that the application has stored, still lead to the old place.
     symlinkSync(relative(dirname(from), to), from)
   }
-  flush(dirname(from))
+  flushPath(dirname(from))
   rmSync(file)
-  flush(dirname(file))
+  flushPath(dirname(file))
 }
 
 function locateInOuter({ inner, outer }: NestedMove): string {

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import { BoundedMap, type InstanceId } from '@waiter/base'
+import { attempt, BoundedMap, type InstanceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { listAutomaticPaths } from '@waiter/services/data'
 import type { ReleaseHost } from '../releases/release-host.ts'
@@ -130,12 +130,8 @@ function describePinned(definition: ServiceDefinition, dataDirectory: string): V
 /** A time within the last tick of the file system's clock may hide a further change, so it equals no other. */
 function readTimes(folders: readonly string[]): string {
   const read = (folder: string): number | undefined => {
-    try {
-      const { mtimeMs } = statSync(folder)
-      return Math.abs(Date.now() - mtimeMs) < TICK_MS ? Math.random() : mtimeMs
-    } catch {
-      return undefined
-    }
+    const mtimeMs = attempt(() => statSync(folder).mtimeMs)
+    return mtimeMs !== undefined && Math.abs(Date.now() - mtimeMs) < TICK_MS ? Math.random() : mtimeMs
   }
   return JSON.stringify(folders.map(read))
 }

@@ -7,10 +7,8 @@
  */
 import { createHash } from 'node:crypto'
 import {
-  closeSync,
   linkSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -23,14 +21,14 @@ import {
   utimesSync,
 } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { isDiskFull } from '@waiter/base/node'
+import { flushPath, isDiskFull, openFile } from '@waiter/base/node'
 import { parseJson } from '@waiter/drivers/process-parts'
 import { liesIn, overlaps } from '@waiter/services/data'
 import { DRAFT, locateNote, locateRealKept, NOTES_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
 import { listLeftOwn, OWN_NAMES } from './left-own.ts'
 import { listInnerPaths } from './nested-state.ts'
 import { DISPLACED, listDisplaced, nameShipment, readShipped, SHIPPED_FILE, type Shipment } from './shipped-state.ts'
-import { copyEntry, flush, hasPlainParents, look, makeEmpty, moveAside, remove, saveJson, share } from './trees.ts'
+import { copyEntry, hasPlainParents, look, makeEmpty, moveAside, remove, saveJson, share } from './trees.ts'
 
 const LIST_FILE = `${SHIPPED_FILE}.files`
 /** The limit on the list. A file beyond it counts as the application's. */
@@ -165,7 +163,7 @@ function change(kept: KeptTree, list: Contents, changes: readonly Change[], own:
       // A file that is older than its creation does not count as one that the application has rewritten.
       const time = new Date(Date.now() - PREDATED_MS)
       utimesSync(copy, time, time)
-      flush(copy)
+      flushPath(copy)
     }
     noteShipment(dataDirectory, path, '')
     saveList(dataDirectory, list, changes)
@@ -236,7 +234,7 @@ class KeptTree {
   }
 
   flush(): void {
-    for (const directory of this.#changed) if (look(directory)?.isDirectory()) flush(directory)
+    for (const directory of this.#changed) if (look(directory)?.isDirectory()) flushPath(directory)
   }
 
   #locate(name: string): string {
@@ -299,13 +297,10 @@ function readContent(place: string, stats: Stats): string {
   if (stats.isDirectory()) return DIRECTORY
   if (stats.isSymbolicLink()) return `>${readlinkSync(place)}>`
   if (!stats.isFile()) return FOREIGN
-  const [hash, file] = [createHash('sha256'), openSync(place, 'r')]
-  try {
-    for (let bytes = readSync(file, PIECE); bytes > 0; bytes = readSync(file, PIECE))
-      hash.update(PIECE.subarray(0, bytes))
-  } finally {
-    closeSync(file)
-  }
+  const hash = createHash('sha256')
+  using file = openFile(place)
+  for (let bytes = readSync(file.fd, PIECE); bytes > 0; bytes = readSync(file.fd, PIECE))
+    hash.update(PIECE.subarray(0, bytes))
   return hash.digest('hex') + (stats.mode & 0o100 ? EXECUTABLE : '')
 }
 

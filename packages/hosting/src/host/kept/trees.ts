@@ -1,14 +1,11 @@
 // Copies, moves and merges trees of files. Only a process that runs as the service's user may call these functions.
 import {
   chmodSync,
-  closeSync,
   constants,
   copyFileSync,
-  fsyncSync,
   linkSync,
   lstatSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readlinkSync,
   renameSync,
@@ -21,7 +18,8 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { findDiskShortage } from '@waiter/base'
+import { findDiskShortage, tolerate } from '@waiter/base'
+import { flushPath } from '@waiter/base/node'
 
 /** The endings of the files that make up an SQLite database. The database itself comes last. */
 const ENDINGS: readonly string[] = ['-wal', '-journal', '']
@@ -48,7 +46,7 @@ export function copy(from: string, to: string, leftOut: readonly string[] = []):
   if (stats === undefined || leftOut.includes(from) || !copyEntry(from, to, stats)) return
   if (stats.isDirectory()) for (const name of readdirSync(from)) copy(join(from, name), join(to, name), leftOut)
   utimesSync(to, stats.atime, stats.mtime)
-  flush(to)
+  flushPath(to)
 }
 
 /**
@@ -60,14 +58,14 @@ export function share(from: string, to: string): void {
   if (source?.isDirectory() && target?.isDirectory() !== false) {
     if (target === undefined) copyEntry(from, to, source)
     for (const name of readdirSync(from)) share(join(from, name), join(to, name))
-    flush(to)
+    flushPath(to)
   } else if (target === undefined) {
     try {
       linkSync(from, to)
     } catch {
       copy(from, to)
     }
-    if (look(to)?.isFile()) flush(to)
+    if (look(to)?.isFile()) flushPath(to)
   }
 }
 
@@ -92,7 +90,7 @@ export function merge(from: string, to: string, aside: string): void {
     for (const directory of [from, to]) makeWritable(directory)
     // A database sorts before its journal.
     for (const name of readdirSync(from).sort()) merge(join(from, name), join(to, name), join(aside, name))
-    flush(to)
+    flushPath(to)
     if (!removeIfEmpty(from)) moveAside(from, aside)
     return
   }
@@ -160,23 +158,9 @@ export function hasPlainParents(root: string, path: string): boolean {
 export function saveJson(file: string, value: unknown): void {
   writeFileSync(`${file}.new`, JSON.stringify(value), { flush: true })
   renameSync(`${file}.new`, file)
-  flush(dirname(file))
-}
-
-export function flush(path: string): void {
-  const file = openSync(path, 'r')
-  try {
-    fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
+  flushPath(dirname(file))
 }
 
 export function look(path: string): Stats | undefined {
-  try {
-    return lstatSync(path)
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
-    throw error
-  }
+  return tolerate(['ENOENT', 'ENOTDIR'], () => lstatSync(path))
 }

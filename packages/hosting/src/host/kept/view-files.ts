@@ -20,9 +20,10 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
+import { flushPath } from '@waiter/base/node'
 import { locateKept, locateNote, REPLACED_FOLDER, VIEWS_FOLDER } from './kept-layout.ts'
 import { DISPLACED, type Shipment } from './shipped-state.ts'
-import { copy, flush, look, moveAside, remove, share } from './trees.ts'
+import { copy, look, moveAside, remove, share } from './trees.ts'
 
 /** The limit on the folders that the host watches for one kept path. */
 const WATCHED_MAX = 200
@@ -150,7 +151,7 @@ class Views {
       mkdirSync(place.kept, { recursive: true })
       if (entry.isDirectory()) this.#adoptDirectory(from, to)
       else this.#adoptFile(from, to)
-      flush(`${place.kept}/`)
+      flushPath(`${place.kept}/`)
     }
   }
 

@@ -3,10 +3,10 @@ import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync,
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { formatBytes, WaiterError } from '@waiter/base'
+import { attempt, formatBytes, WaiterError } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 import type { UserIdentity } from '@waiter/drivers/process-parts'
-import { makePassable, parseJson, readBootId, STATE_FILE } from '@waiter/drivers/process-parts'
+import { makePassable, readBootId, STATE_FILE } from '@waiter/drivers/process-parts'
 import type { ReleaseId } from '@waiter/releases'
 import type { BuildOrder } from '@waiter/services'
 import type { CacheTask } from './build-cache-main.ts'
@@ -187,12 +187,8 @@ export class BuildCaches {
   }
 
   #readMarker(name: string): CacheMarker | undefined {
-    try {
-      const marker = parseJson(readFileSync(join(this.#folder, name, MARKER), 'utf8')) as CacheMarker | undefined
-      return marker?.bootId === this.#bootId ? marker : undefined
-    } catch {
-      return undefined
-    }
+    const marker = attempt((): CacheMarker | null => JSON.parse(readFileSync(join(this.#folder, name, MARKER), 'utf8')))
+    return marker?.bootId === this.#bootId ? marker : undefined
   }
 
   #warn(err: unknown): undefined {

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { attempt } from '@waiter/base'
 import { NPM_RULES_VARIABLE } from '@waiter/drivers/tasks'
 
 /** The settings of npm that say where packages come from, and where the headers for native modules are. */
@@ -53,11 +54,7 @@ function renderNpmRule(name: string, value: string | undefined): string | undefi
 }
 
 export function readDownloadSettings(): Record<string, string> {
-  let npmrc = ''
-  try {
-    npmrc = readFileSync(join(process.env['HOME'] ?? '/', '.npmrc'), 'utf8')
-  } catch {
-    // Most users have no such file.
-  }
+  // Most users have no such file.
+  const npmrc = attempt(() => readFileSync(join(process.env['HOME'] ?? '/', '.npmrc'), 'utf8')) ?? ''
   return selectDownloadSettings(process.env, npmrc)
 }

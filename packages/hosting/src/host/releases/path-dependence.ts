@@ -1,4 +1,5 @@
-import { closeSync, constants, lstatSync, openSync, readlinkSync, readSync } from 'node:fs'
+import { constants, lstatSync, readlinkSync, readSync } from 'node:fs'
+import { openFile } from '@waiter/base/node'
 
 const HEAD_BYTES = 4096
 /** The files with which Python finds packages that were installed in editable mode. */
@@ -25,11 +26,7 @@ export function dependsOnPath(directory: string, paths: readonly string[]): bool
 }
 
 function readHead(path: string): string {
-  const file = openSync(path, 'r')
-  try {
-    const head = Buffer.alloc(HEAD_BYTES)
-    return head.toString('utf8', 0, readSync(file, head))
-  } finally {
-    closeSync(file)
-  }
+  using file = openFile(path)
+  const head = Buffer.alloc(HEAD_BYTES)
+  return head.toString('utf8', 0, readSync(file.fd, head))
 }

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
 import { TASK_ENDS } from '@waiter/applications'
-import { silentLogger } from '@waiter/base'
+import { attempt, quoteWord, silentLogger } from '@waiter/base'
 import type { UserIdentity } from '@waiter/drivers/process-parts'
 import { Cgroup, openRelay, removeProvided, removeTree } from '@waiter/drivers/process-parts'
 import type { TaskKeeping } from '@waiter/drivers/tasks'
@@ -61,34 +61,21 @@ async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<T
 
 /** Without cgroups, Linux may share the CPU among sessions or among processes, so both weights are lowered. */
 function lowerPriority(pid: number): void {
-  const attempts = [() => setPriority(pid, NICENESS), () => writeFileSync(`/proc/${pid}/autogroup`, String(NICENESS))]
-  for (const attempt of attempts) {
-    try {
-      attempt()
-    } catch {
-      // This kernel lacks the setting, or Waiter itself runs with a lower priority.
-    }
-  }
+  // This kernel may lack a setting, or Waiter itself may run with a lower priority.
+  attempt(() => setPriority(pid, NICENESS))
+  attempt(() => writeFileSync(`/proc/${pid}/autogroup`, String(NICENESS)))
 }
 
 /** Node cannot open a pseudo-terminal, so the program `script` of util-linux does. It runs `$SHELL -c`. */
 function wrapInTerminal({ shell, command }: ProcessLaunch, { rows, columns }: TerminalSize): string {
-  const inner = `command -p stty rows ${rows} cols ${columns}; exec ${quote(shell)} -c ${quote(command)}`
+  const inner = `command -p stty rows ${rows} cols ${columns}; exec ${quoteWord(shell)} -c ${quoteWord(command)}`
   const missing = 'This host lacks the program script (util-linux), which gives a command its terminal.'
-  return `program=$(command -pv script) || { echo ${quote(missing)} >&2; exit 127; }
-SHELL=${quote(shell)} exec "$program" -qefc ${quote(inner)} /dev/null`
-}
-
-function quote(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`
+  return `program=$(command -pv script) || { echo ${quoteWord(missing)} >&2; exit 127; }
+SHELL=${quoteWord(shell)} exec "$program" -qefc ${quoteWord(inner)} /dev/null`
 }
 
 function signalGroup(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(-pid, name)
-  } catch {
-    // The command has just ended.
-  }
+  attempt(() => process.kill(-pid, name)) // The command may have just ended.
 }
 
 /** Sets the size of the terminal that `script` has given to its child. The child chooses the path, so its user does. */

@@ -1,18 +1,6 @@
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isDiskFull, replaceFile, withReserve } from '@waiter/base/node'
+import { flushPath, isDiskFull, replaceFile, withReserve } from '@waiter/base/node'
 import type { TaskResult } from '@waiter/drivers/tasks'
 import { readIfPresent } from '../read-if-present.ts'
 
@@ -89,12 +77,7 @@ export class TaskRecords {
       if (existsSync(this.pathOf(id))) return false
       throw cause
     }
-    const folder = openSync(this.folder, 'r')
-    try {
-      fsyncSync(folder)
-    } finally {
-      closeSync(folder)
-    }
+    flushPath(this.folder)
     return true
   }
 
