@@ -104,9 +104,12 @@ export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
 export { type BuildCall, callBuild, openRunningBuilds, type RunningBuilds, serveBuilds } from './rpc/build-calls.ts'
 export {
   type ClientCall,
+  callMethod,
   callUnary,
   fromServiceError,
   notLeader,
+  type RequestOf,
+  type ResponseOf,
   toServiceError,
 } from './rpc/call-unary.ts'
 export { channelOptions } from './rpc/channel-options.ts'
@@ -146,3 +149,4 @@ export { serveStream } from './rpc/serve-stream.ts'
 export { serveTasks, TaskClients } from './rpc/task-calls.ts'
 export type { NodeTls } from './rpc/transport.ts'
 export { TurnLimit } from './rpc/turn-limit.ts'
+export { createUnaryAnswer } from './rpc/unary-answer.ts'

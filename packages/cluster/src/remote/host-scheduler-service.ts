@@ -1,7 +1,7 @@
 import type { ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import { type Logger, type Term, WaiterError } from '@waiter/base'
 import { repeatOnBeat } from '@waiter/base/node'
-import { PIECE_SIZE, serveStream, toServiceError } from '@waiter/protocol'
+import { createUnaryAnswer, PIECE_SIZE, serveStream } from '@waiter/protocol'
 import type {
   HostOrder,
   HostSchedulerServiceServer,
@@ -68,6 +68,7 @@ export function createHostSchedulerHandlers(
   runsInstances = true,
 ): HostSchedulerServiceServer {
   const signEveryMs = runsInstances ? SIGN_OF_LIFE_EVERY_MS : UNUSED_SIGN_OF_LIFE_EVERY_MS
+  const answer = createUnaryAnswer(err => log.warn({ err }, 'a scheduler call from the leader failed'))
   const fenceOf = (order: HostOrder | undefined): Fence => {
     if (order === undefined || order.hostId !== hostId) throw notHostKeeper(order?.hostId ?? '')
     return { term: order.term }
@@ -81,7 +82,7 @@ export function createHostSchedulerHandlers(
       work: (scheduler: Scheduler, request: Request, fence: Fence) => Promise<Response>,
     ) =>
     (call: ServerUnaryCall<Request, Response>, callback: sendUnaryData<Response>): void =>
-      void answer(callback, log, async () => {
+      answer(callback, async () => {
         const fence = fenceOf(call.request.order)
         return await work(provider.current().scheduler, call.request, fence)
       })
@@ -157,15 +158,6 @@ class Watchers {
     this.#highest = Math.max(this.#highest, term)
     for (const [ending, ofTerm] of this.#terms) if (ofTerm < this.#highest) ending.abort()
     return { signal: own.signal, [Symbol.dispose]: () => this.#terms.delete(own) }
-  }
-}
-
-async function answer<T>(callback: sendUnaryData<T>, log: Logger, work: () => Promise<T>): Promise<void> {
-  try {
-    callback(null, await work())
-  } catch (error) {
-    log.warn({ err: error }, 'a scheduler call from the leader failed')
-    callback(toServiceError(error))
   }
 }
 

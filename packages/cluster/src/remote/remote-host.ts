@@ -2,11 +2,13 @@ import type { ClientReadableStream, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import {
   ClientPool,
-  callUnary,
+  callMethod,
   channelOptions,
   fromServiceError,
   type HostSchedulerServiceService,
   type NodeAuth,
+  type RequestOf,
+  type ResponseOf,
 } from '@waiter/protocol'
 import { type BusyInstance, HostSchedulerServiceClient, type WatchHostResponse } from '@waiter/protocol/messages'
 import type {
@@ -74,8 +76,6 @@ export interface RemoteHostOptions {
 }
 
 type UnaryMethod = Exclude<keyof HostSchedulerServiceService, 'watchHost'>
-type RequestOf<Method extends UnaryMethod> = ReturnType<HostSchedulerServiceService[Method]['requestDeserialize']>
-type ResponseOf<Method extends UnaryMethod> = ReturnType<HostSchedulerServiceService[Method]['responseDeserialize']>
 
 /** A gRPC client for the scheduler of another host. */
 export class RemoteHost implements FleetHost, Scheduler {
@@ -302,15 +302,13 @@ export class RemoteHost implements FleetHost, Scheduler {
 
   async #call<Method extends UnaryMethod>(
     method: Method,
-    request: RequestOf<Method>,
+    request: RequestOf<HostSchedulerServiceClient[Method]>,
     timeoutMs = ORDER_MS_MAX,
-  ): Promise<ResponseOf<Method>> {
+  ): Promise<ResponseOf<HostSchedulerServiceClient[Method]>> {
     const keeper = this.#keeper
     if (keeper === undefined) throw this.#unreachable()
     try {
-      const client = this.#clients.get(keeper)
-      const send = (...rest: unknown[]) => Reflect.apply(client[method], client, [request, ...rest])
-      return await callUnary<ResponseOf<Method>>(send, timeoutMs)
+      return await callMethod(this.#clients.get(keeper), method, request, timeoutMs)
     } catch (error) {
       throw error instanceof WaiterError && error.code === 'WTR_CONTROL_UNREACHABLE' ? this.#unreachable(error) : error
     }

@@ -2,14 +2,8 @@ import { once } from 'node:events'
 import { Metadata, type ServiceError } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
 import type { Bytes, NewRelease, ReleaseId, ReleaseRecord } from '@waiter/releases'
-import {
-  type CopyReleaseResponse,
-  type FindReleasesResponse,
-  type ListHeldResponse,
-  ReleaseServiceClient,
-  type RenewReleaseResponse,
-} from '../generated/waiter/v1/releases.ts'
-import { callUnary, fromServiceError } from '../rpc/call-unary.ts'
+import { ReleaseServiceClient } from '../generated/waiter/v1/releases.ts'
+import { callMethod, fromServiceError } from '../rpc/call-unary.ts'
 import { channelOptions } from '../rpc/channel-options.ts'
 import { ClientPool } from '../rpc/client-pool.ts'
 import type { NodeAuth } from '../rpc/node-auth.ts'
@@ -46,14 +40,11 @@ export class ReleaseClients {
     return {
       add: (release, archive) => add(client(), release, archive),
       find: async ids => {
-        const { recordJsonById } = await callUnary<FindReleasesResponse>(
-          (...rest) => client().findReleases({ ids: [...ids] }, ...rest),
-          FIND_MS,
-        )
+        const { recordJsonById } = await callMethod(client(), 'findReleases', { ids: [...ids] }, FIND_MS)
         return new Map(Object.entries(recordJsonById).map(([id, json]) => [id, JSON.parse(json) as ReleaseRecord]))
       },
       renew: async id => {
-        await callUnary<RenewReleaseResponse>((...rest) => client().renewRelease({ id }, ...rest))
+        await callMethod(client(), 'renewRelease', { id })
       },
       read: id => read(client(), id, false),
     }
@@ -63,11 +54,10 @@ export class ReleaseClients {
   host(address: string): HeldReleases {
     const client = (): ReleaseServiceClient => this.#pool.get(address)
     return {
-      listHeld: async ids =>
-        (await callUnary<ListHeldResponse>((...rest) => client().listHeld({ ids: [...ids] }, ...rest), HELD_MS)).ids,
+      listHeld: async ids => (await callMethod(client(), 'listHeld', { ids: [...ids] }, HELD_MS)).ids,
       readHeld: id => read(client(), id, true),
       copy: async request => {
-        await callUnary<CopyReleaseResponse>((...rest) => client().copyRelease(request, ...rest), TRANSFER_MS_MAX)
+        await callMethod(client(), 'copyRelease', request, TRANSFER_MS_MAX)
       },
     }
   }

@@ -7,10 +7,9 @@ import {
   BuildServiceClient,
   type BuildServiceServer,
   BuildServiceService,
-  type ListBuildsResponse,
 } from '../generated/waiter/v1/builds.ts'
 import type { MemberAddress } from '../generated/waiter/v1/cluster.ts'
-import { callUnary, fromServiceError } from './call-unary.ts'
+import { callMethod, fromServiceError } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import type { NodeAuth } from './node-auth.ts'
 import type { RpcService } from './rpc-server.ts'
@@ -74,9 +73,7 @@ export function openRunningBuilds(listControls: () => readonly BuildControl[], a
   return {
     list: async () => {
       const controls = listControls()
-      const answers = await askEach(controls, client =>
-        callUnary<ListBuildsResponse>((...rest) => client.listBuilds({}, ...rest)),
-      )
+      const answers = await askEach(controls, client => callMethod(client, 'listBuilds', {}))
       const silent = controls.filter((_, index) => answers[index]!.status === 'rejected')
       return {
         builds: answers.flatMap(answer => (answer.status === 'fulfilled' ? JSON.parse(answer.value.buildsJson) : [])),
@@ -85,7 +82,7 @@ export function openRunningBuilds(listControls: () => readonly BuildControl[], a
     },
     stop: async ({ id, place }, why) => {
       const controls = listControls().filter(({ hostId }) => hostId === place)
-      const answers = await askEach(controls, client => callUnary((...rest) => client.stopBuild({ id, why }, ...rest)))
+      const answers = await askEach(controls, client => callMethod(client, 'stopBuild', { id, why }))
       if (answers.some(({ status }) => status === 'fulfilled')) return
       const options = { code: 'WTR_HOST_UNREACHABLE', status: 503, retryable: true } as const
       throw new WaiterError(`The host ${place} does not answer at present.`, options)

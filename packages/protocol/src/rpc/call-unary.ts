@@ -32,6 +32,30 @@ export function callUnary<Response>(
   })
 }
 
+/** The request and the response of a generated client's unary method. Its last overload has all four parameters. */
+type Messages<Method> = Method extends (
+  request: infer Request,
+  metadata: Metadata,
+  options: Partial<CallOptions>,
+  callback: (error: ServiceError | null, response: infer Response) => void,
+) => unknown
+  ? { request: Request; response: Response }
+  : never
+export type RequestOf<Method> = Messages<Method>['request']
+export type ResponseOf<Method> = Messages<Method>['response']
+
+/** Calls a unary method of a generated client by its name, which also gives the types. See {@link callUnary}. */
+export function callMethod<Client, Name extends keyof Client>(
+  client: Client,
+  name: Name,
+  request: RequestOf<Client[Name]>,
+  timeoutMs?: number,
+  signal?: AbortSignal,
+): Promise<ResponseOf<Client[Name]>> {
+  const method = client[name] as (...args: unknown[]) => { cancel(): void }
+  return callUnary((...rest) => method.call(client, request, ...rest), timeoutMs, signal)
+}
+
 /** Creates the error for a call to a node that is not the leader. Such a call has no effect. */
 export function notLeader(leaderId: string): WaiterError {
   const who = leaderId === '' ? 'no leader is known at present' : `${leaderId} leads`

@@ -3,17 +3,12 @@ import type { ProposeOutcome } from '@waiter/store'
 import type {
   AnnounceRequest,
   AnnounceResponse,
-  FindEndedProcessesResponse,
   JoinRequest,
   JoinResponse,
   LeaveRequest,
-  LeaveResponse,
-  ListMembersResponse,
-  MeasureControlResponse,
   ProposeResponse,
-  TransferLeaderResponse,
 } from '../generated/waiter/v1/cluster.ts'
-import { callUnary } from './call-unary.ts'
+import { callMethod } from './call-unary.ts'
 import { ClientPool } from './client-pool.ts'
 import { createRpcClients } from './clients.ts'
 import type { ControlReport, MembersView } from './cluster-service.ts'
@@ -60,43 +55,32 @@ export function createClusterCalls(auth: NodeAuth): ClusterCalls {
   return {
     propose: async (address, command, timeoutMs) => {
       try {
-        const response = await callUnary<ProposeResponse>(
-          (...rest) => clients.get(address).propose({ command, timeoutMs: Math.ceil(timeoutMs) }, ...rest),
-          timeoutMs + ANSWER_SLACK_MS,
-        )
-        return toOutcome(response)
+        const request = { command, timeoutMs: Math.ceil(timeoutMs) }
+        return toOutcome(await callMethod(clients.get(address), 'propose', request, timeoutMs + ANSWER_SLACK_MS))
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error)
         return { kind: 'failed', mayHaveHappened: true, leader: 0, why }
       }
     },
-    members: locator =>
-      callUnary<ListMembersResponse>((...rest) => clients.get(locator.any()).listMembers({}, ...rest)),
+    members: async locator => await callMethod(clients.get(locator.any()), 'listMembers', {}),
     measure: async address => {
-      const { reportJson } = await callUnary<MeasureControlResponse>(
-        (...rest) => clients.get(address).measureControl({}, ...rest),
-        MEASURE_MS,
-      )
+      const { reportJson } = await callMethod(clients.get(address), 'measureControl', {}, MEASURE_MS)
       return JSON.parse(reportJson) as ControlReport
     },
     findEndedProcesses: async (address, marks) => {
-      const response = await callUnary<FindEndedProcessesResponse>(
-        (...rest) => clients.get(address).findEndedProcesses({ marks: [...marks] }, ...rest),
-        FIND_ENDED_MS,
-      )
-      return response.marks
+      const request = { marks: [...marks] }
+      return (await callMethod(clients.get(address), 'findEndedProcesses', request, FIND_ENDED_MS)).marks
     },
     transferLeader: async (locator, nodeId) => {
       const leader = await leaderOf(locator)
-      await callUnary<TransferLeaderResponse>((...rest) => clients.get(leader).transferLeader({ nodeId }, ...rest))
+      await callMethod(clients.get(leader), 'transferLeader', { nodeId })
     },
     leave: async (locator, request) => {
       const leader = await leaderOf(locator)
-      await callUnary<LeaveResponse>((...rest) => clients.get(leader).leave(request, ...rest))
+      await callMethod(clients.get(leader), 'leave', request)
     },
-    join: (address, request) => callUnary<JoinResponse>((...rest) => clients.get(address).join(request, ...rest)),
-    announce: (address, request) =>
-      callUnary<AnnounceResponse>((...rest) => clients.get(address).announce(request, ...rest), ANNOUNCE_MS),
+    join: async (address, request) => await callMethod(clients.get(address), 'join', request),
+    announce: async (address, request) => await callMethod(clients.get(address), 'announce', request, ANNOUNCE_MS),
     close: () => clients.close(),
   }
 }

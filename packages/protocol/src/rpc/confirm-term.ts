@@ -1,7 +1,5 @@
 import type { Term } from '@waiter/base'
-import type { ListMembersResponse } from '../generated/waiter/v1/cluster.ts'
-import type { GetResponse } from '../generated/waiter/v1/key_value.ts'
-import { callUnary } from './call-unary.ts'
+import { callMethod } from './call-unary.ts'
 import type { RpcClients } from './clients.ts'
 
 /** The store key that `confirmTerm` reads only to make a majority confirm the leader. The key need not exist. */
@@ -16,8 +14,8 @@ const PROBE_KEY = 'term-probe'
 export async function confirmTerm(clients: Pick<RpcClients, 'cluster' | 'keyValue'>, address: string): Promise<Term> {
   const [store, cluster] = [clients.keyValue(address), clients.cluster(address)]
   try {
-    await callUnary<GetResponse>((...rest) => store.get({ key: PROBE_KEY }, ...rest))
-    return (await callUnary<ListMembersResponse>((...rest) => cluster.listMembers({}, ...rest))).term
+    await callMethod(store, 'get', { key: PROBE_KEY })
+    return (await callMethod(cluster, 'listMembers', {})).term
   } finally {
     store.close()
     cluster.close()

@@ -1,12 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { HostAsideCalls, HostDiskCalls } from '@waiter/services/data'
-import {
-  type CallDiskResponse,
-  DiskServiceClient,
-  type DiskServiceServer,
-  DiskServiceService,
-} from '../generated/waiter/v1/disks.ts'
-import { callUnary } from './call-unary.ts'
+import { DiskServiceClient, type DiskServiceServer, DiskServiceService } from '../generated/waiter/v1/disks.ts'
+import { callMethod } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
@@ -17,6 +12,8 @@ import { createUnaryAnswer } from './unary-answer.ts'
 const CALL_MS_MAX = 300_000
 const METHODS = ['measure', 'free', 'collect', 'drop', 'discard', 'findNodes'] as const
 const ASIDE_METHODS = ['listAside', 'packAside', 'readAside', 'receiveAside', 'orderRecovery', 'findRecovery'] as const
+
+type RemoteDisk = Pick<HostDiskCalls & HostAsideCalls, (typeof METHODS | typeof ASIDE_METHODS)[number]>
 
 /** Serves the disk of this host. @param find returns undefined unless this process has the host's scheduler */
 export function serveDisk(
@@ -51,39 +48,21 @@ export class DiskClients {
   }
 
   /** Returns the disk of a host. Each call goes to the first of its control processes that takes it. */
-  of(hostId: string, addresses: readonly string[]): HostDiskCalls & HostAsideCalls {
-    const call = async <Result>(
-      method: (typeof METHODS | typeof ASIDE_METHODS)[number],
-      ...args: readonly unknown[]
-    ): Promise<Result> => {
+  of(hostId: string, addresses: readonly string[]): RemoteDisk {
+    const call = async (method: string, args: readonly unknown[]): Promise<unknown> => {
       const request = { hostId, method, argumentsJson: JSON.stringify(args) }
       for (const address of addresses) {
         try {
-          const { resultJson } = await callUnary<CallDiskResponse>(
-            (...rest) => this.#clients.get(address).callDisk(request, ...rest),
-            CALL_MS_MAX,
-          )
-          return JSON.parse(resultJson) as Result
+          const { resultJson } = await callMethod(this.#clients.get(address), 'callDisk', request, CALL_MS_MAX)
+          return JSON.parse(resultJson)
         } catch (error) {
           if (!(error instanceof WaiterError && error.retryable)) throw error
         }
       }
       throw unreachable()
     }
-    return {
-      measure: () => call('measure'),
-      free: () => call('free'),
-      collect: held => call('collect', held),
-      drop: collected => call('drop', collected),
-      discard: name => call('discard', name),
-      findNodes: () => call('findNodes'),
-      listAside: (...args) => call('listAside', ...args),
-      packAside: (...args) => call('packAside', ...args),
-      readAside: (...args) => call('readAside', ...args),
-      receiveAside: (...args) => call('receiveAside', ...args),
-      orderRecovery: (...args) => call('orderRecovery', ...args),
-      findRecovery: (...args) => call('findRecovery', ...args),
-    }
+    const calls = [...METHODS, ...ASIDE_METHODS].map(method => [method, (...args: unknown[]) => call(method, args)])
+    return Object.fromEntries(calls)
   }
 
   close(): void {

@@ -5,11 +5,9 @@ import {
   HistoryServiceClient,
   type HistoryServiceServer,
   HistoryServiceService,
-  type ListHistoryFilesResponse,
-  type ReadHistoryFileResponse,
   type WriteHistoryFileRequest,
 } from '../generated/waiter/v1/history.ts'
-import { callUnary } from './call-unary.ts'
+import { callMethod, callUnary } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
@@ -93,15 +91,12 @@ export class HistoryClients {
   folderAt(address: string): HistoryFolder {
     const client = (): HistoryServiceClient => this.#pool.get(address)
     return {
-      list: async () =>
-        (await callUnary<ListHistoryFilesResponse>((...rest) => client().listHistoryFiles({}, ...rest))).names,
+      list: async () => (await callMethod(client(), 'listHistoryFiles', {})).names,
       read: async (name, offset, length) => {
         const pieces: Uint8Array[] = []
         for (let done = 0; done < length; done += PIECE_BYTES) {
           const request = { name, offset: offset + done, length: Math.min(PIECE_BYTES, length - done) }
-          const { content } = await callUnary<ReadHistoryFileResponse>((...rest) =>
-            client().readHistoryFile(request, ...rest),
-          )
+          const { content } = await callMethod(client(), 'readHistoryFile', request)
           pieces.push(content)
         }
         return Buffer.concat(pieces)
@@ -114,7 +109,7 @@ export class HistoryClients {
         }, WRITE_MS_MAX)
       },
       remove: async names => {
-        await callUnary((...rest) => client().removeHistoryFiles({ names: [...names] }, ...rest))
+        await callMethod(client(), 'removeHistoryFiles', { names: [...names] })
       },
     }
   }

@@ -1,8 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { lacks, OLDEST_PEER_RELEASE, WAITER_RELEASES } from '@waiter/services'
-import type { ListMembersResponse } from '../generated/waiter/v1/cluster.ts'
-import type { AskRoutersResponse } from '../generated/waiter/v1/coordinator.ts'
-import { callUnary } from './call-unary.ts'
+import { callMethod } from './call-unary.ts'
 import { createRpcClients, type RpcClients } from './clients.ts'
 import type { NodeAuth } from './node-auth.ts'
 
@@ -60,7 +58,7 @@ async function askRelease(
 ): Promise<readonly Required<RunningPeer>[]> {
   const client = clients.cluster(address)
   try {
-    const view = await callUnary<ListMembersResponse>((...rest) => client.listMembers({}, ...rest), timeoutMs)
+    const view = await callMethod(client, 'listMembers', {}, timeoutMs)
     const own = view.members.filter(({ nodeId }) => nodeId === view.nodeId)
     return own.map(({ nodeId, release }) => ({ name: `the node ${nodeId}`, release }))
   } finally {
@@ -77,10 +75,7 @@ async function listOutdatedRouters(
   const client = clients.coordinator(address)
   const question = { topic: 'knows-addresses', argumentJson: 'null', timeoutMs: ASK_ROUTERS_MS }
   try {
-    const { answers } = await callUnary<AskRoutersResponse>(
-      (...rest) => client.askRouters(question, ...rest),
-      timeoutMs,
-    )
+    const { answers } = await callMethod(client, 'askRouters', question, timeoutMs)
     const outdated = answers.filter(({ answerJson }) => answerJson !== 'true')
     return outdated.map(({ routerId }) => ({ name: `the router ${routerId}` }))
   } finally {

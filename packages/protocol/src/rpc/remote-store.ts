@@ -17,10 +17,9 @@ import type {
   DescribeSharedResponse,
   GetResponse,
   ListResponse,
-  RecoverSharedResponse,
   WatchResponse,
 } from '../generated/waiter/v1/key_value.ts'
-import { callUnary, fromServiceError } from './call-unary.ts'
+import { callMethod, fromServiceError } from './call-unary.ts'
 import { ClientPool } from './client-pool.ts'
 import { createRpcClients } from './clients.ts'
 import type { ControlLocator } from './control-locator.ts'
@@ -56,10 +55,7 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
       // The client does not retry this call. The control node retries it under a single request id.
       const { written, version, current } =
         bytesOf(list) > VALUE_BYTES_MAX
-          ? await callUnary<CompareAndSetAllResponse>(
-              (...rest) => clients.get(locator.leader() ?? locator.any()).compareAndSetAll(request, ...rest),
-              WRITE_ALL_MS,
-            )
+          ? await callMethod(clients.get(locator.leader() ?? locator.any()), 'compareAndSetAll', request, WRITE_ALL_MS)
           : await calls.call<CompareAndSetAllResponse>(
               (client, ...rest) => client.compareAndSetAll(request, ...rest),
               wasNeverSent,
@@ -107,10 +103,7 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
       return health
     },
     recoverShared: async how => {
-      const { tokens } = await callUnary<RecoverSharedResponse>(
-        (...rest) => clients.get(locator.any()).recoverShared({ how }, ...rest),
-        WRITE_ALL_MS,
-      )
+      const { tokens } = await callMethod(clients.get(locator.any()), 'recoverShared', { how }, WRITE_ALL_MS)
       return tokens
     },
     close: async () => clients.close(),

@@ -1,27 +1,8 @@
 import { WaiterError } from '@waiter/base'
-import type {
-  KeptFiles,
-  NotedTask,
-  ProofContainer,
-  ServiceDefinition,
-  StopLimit,
-  TaskCode,
-  TaskInput,
-  TaskOrder,
-  TaskQuery,
-  TaskReceipt,
-  TaskRef,
-  TaskReport,
-  TaskRoom,
-} from '@waiter/services'
+import type { HostTasks, TaskRunner } from '@waiter/schedulers'
 import { platformOfPlace } from '@waiter/services'
-import {
-  type CallTaskResponse,
-  TaskServiceClient,
-  type TaskServiceServer,
-  TaskServiceService,
-} from '../generated/waiter/v1/tasks.ts'
-import { callUnary } from './call-unary.ts'
+import { TaskServiceClient, type TaskServiceServer, TaskServiceService } from '../generated/waiter/v1/tasks.ts'
+import { callMethod } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
@@ -33,6 +14,7 @@ const CALL_MS_MAX = 10_000
 const METHODS = ['check', 'list', 'start', 'read', 'send', 'stop', 'keepFiles', 'findMissingProof'] as const
 
 type Method = (typeof METHODS)[number]
+type Calls = HostTasks & Required<Pick<TaskRunner, 'findMissingProof'>>
 
 /** The host and address of a control node. An unknown value is empty. */
 interface ControlPlace {
@@ -47,8 +29,8 @@ interface ControlPlace {
  */
 export function serveTasks(
   hostId: string,
-  own: Partial<Pick<TaskClients, Method>>,
-  findPlatforms: () => Partial<Pick<TaskClients, Method>> | undefined = () => undefined,
+  own: Partial<Calls>,
+  findPlatforms: () => Partial<Calls> | undefined = () => undefined,
 ): RpcService {
   const answer = createUnaryAnswer()
   const handlers: TaskServiceServer = {
@@ -80,37 +62,16 @@ export class TaskClients {
     this.#listControls = listControls
   }
 
-  check(place: string, definition: ServiceDefinition): Promise<TaskRoom> {
-    return this.#call(place, 'check', [place, definition])
-  }
-
-  list(place: string): Promise<readonly NotedTask[]> {
-    return this.#call(place, 'list', [place])
-  }
-
-  findMissingProof(task: TaskRef, definition: ServiceDefinition): Promise<ProofContainer | null> {
-    return this.#call(task.place, 'findMissingProof', [task, definition])
-  }
-
-  async start(task: TaskRef, order: TaskOrder): Promise<void> {
-    await this.#call(task.place, 'start', [task, order])
-  }
-
-  read(task: TaskRef, query: TaskQuery): Promise<TaskReport> {
-    return this.#call(task.place, 'read', [task, query], query.waitMs)
-  }
-
-  send(task: TaskRef, input: TaskInput): Promise<TaskReceipt> {
-    return this.#call(task.place, 'send', [task, input])
-  }
-
-  async stop(task: TaskRef, why: string, limit?: StopLimit): Promise<void> {
-    await this.#call(task.place, 'stop', [task, why, limit])
-  }
-
-  keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles> {
-    return this.#call(task.place, 'keepFiles', [task, code])
-  }
+  readonly check: Calls['check'] = (place, definition) => this.#call(place, 'check', [place, definition])
+  readonly list: Calls['list'] = place => this.#call(place, 'list', [place])
+  readonly findMissingProof: Calls['findMissingProof'] = (task, definition) =>
+    this.#call(task.place, 'findMissingProof', [task, definition])
+  readonly start: Calls['start'] = async (task, order) => void (await this.#call(task.place, 'start', [task, order]))
+  readonly read: Calls['read'] = (task, query) => this.#call(task.place, 'read', [task, query], query.waitMs)
+  readonly send: Calls['send'] = (task, input) => this.#call(task.place, 'send', [task, input])
+  readonly stop: Calls['stop'] = async (task, why, limit) =>
+    void (await this.#call(task.place, 'stop', [task, why, limit]))
+  readonly keepFiles: Calls['keepFiles'] = (task, code) => this.#call(task.place, 'keepFiles', [task, code])
 
   close(): void {
     this.#clients.close()
@@ -121,10 +82,7 @@ export class TaskClients {
     let failure: unknown
     for (const address of this.#findAddresses(hostId)) {
       try {
-        const { resultJson } = await callUnary<CallTaskResponse>(
-          (...rest) => this.#clients.get(address).callTask(request, ...rest),
-          CALL_MS_MAX + waitMs,
-        )
+        const { resultJson } = await callMethod(this.#clients.get(address), 'callTask', request, CALL_MS_MAX + waitMs)
         if (platformOfPlace(hostId) !== undefined) this.#leaderAddress = address
         return JSON.parse(resultJson) as Result
       } catch (error) {
