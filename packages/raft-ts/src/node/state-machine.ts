@@ -37,7 +37,7 @@ export interface StateMachine<R> {
 
 /** Adapts the replicated key-value map to the `StateMachine` interface. */
 export class KeyValueStateMachine implements StateMachine<KeyValueResult> {
-  readonly recovered: undefined = undefined
+  recovered: StateMachine<KeyValueResult>['recovered']
   readonly map: KeyValueMachine
 
   constructor(options: KeyValueOptions = {}) {

@@ -1,5 +1,5 @@
-import type { KeyValueChange, KeyValueMachine, KeyValueResult, LogIndex } from 'raft-ts'
-import { KeyValueStateMachine, type SnapshotId, type StateMachine } from 'raft-ts/node'
+import type { KeyValueChange, KeyValueResult, LogIndex } from 'raft-ts'
+import { KeyValueStateMachine, type SnapshotId } from 'raft-ts/node'
 import { createBufferSweeper } from '../buffer-sweeper.ts'
 import type { Summarize } from '../key-value-store.ts'
 import { EntryPacker, unpackEntry } from '../packed-entries.ts'
@@ -16,32 +16,21 @@ export interface ReplicatedMapOptions {
  * Extends the Raft key-value state machine with a sorted index of the entries and with watchers. Watchers are notified
  * when a change is applied on this node.
  */
-export class ReplicatedMap implements StateMachine<KeyValueResult> {
-  readonly map: KeyValueMachine
+export class ReplicatedMap extends KeyValueStateMachine {
   readonly state: StoreState
   readonly packer: EntryPacker
-  recovered: StateMachine<KeyValueResult>['recovered']
   /** Called with the size of each log entry and each piece of a snapshot that the next start would have to read. */
   onReplayBytes: (bytes: number) => void = () => undefined
-  readonly #plain: KeyValueStateMachine
 
   constructor({ watchLimits, summarize }: ReplicatedMapOptions = {}) {
-    this.packer = new EntryPacker(summarize)
+    const packer = new EntryPacker(summarize)
     // The map keeps only one recent change, because this store's watchers are served from `state` instead.
-    this.#plain = new KeyValueStateMachine({ limits: { maxRecentChanges: 1 }, packEntry: one => this.packer.pack(one) })
-    this.map = this.#plain.map
+    super({ limits: { maxRecentChanges: 1 }, packEntry: one => packer.pack(one) })
+    this.packer = packer
     this.state = createStoreState(watchLimits)
   }
 
-  faultOf(data: Uint8Array): string | undefined {
-    return this.#plain.faultOf(data)
-  }
-
-  applyConf(index: LogIndex): void {
-    this.#plain.applyConf(index)
-  }
-
-  apply(index: LogIndex, data: Uint8Array): KeyValueResult {
+  override apply(index: LogIndex, data: Uint8Array): KeyValueResult {
     this.onReplayBytes(data.length)
     const applied = this.map.apply(index, data)
     for (const change of applied?.changes ?? [applied?.change])
@@ -51,11 +40,11 @@ export class ReplicatedMap implements StateMachine<KeyValueResult> {
     return applied?.result ?? { kind: 'nothing' }
   }
 
-  capture(): Iterable<Uint8Array> {
+  override capture(): Iterable<Uint8Array> {
     return sweepWritten(this.map.capture(), this.onReplayBytes)
   }
 
-  async restore(content: AsyncIterable<Uint8Array>): Promise<void> {
+  override async restore(content: AsyncIterable<Uint8Array>): Promise<void> {
     await this.map.restoreFrom(sweepRead(content, this.onReplayBytes))
     this.state.replace(this.map.list(''), this.map.version)
   }
