@@ -120,7 +120,7 @@ export class AppliedMachine<R> {
 
   /** @returns the state machine's result, or the new configuration */
   apply(entry: Entry, raw: RawNode): R | ConfState {
-    const { machine, metrics, tell } = this.#options
+    const { machine, tell } = this.#options
     let result: R | ConfState
     if (entry.kind === 'confChange') {
       this.#conf = raw.applyConfChange(entry.change)
@@ -129,11 +129,8 @@ export class AppliedMachine<R> {
       tell({ kind: 'confApplied', index: entry.index, conf: this.#conf })
     } else result = machine.apply(entry.index, entry.data)
     this.#applied = entry.index
-    const bytes = payloadBytes(entry)
-    metrics.entriesApplied++
-    metrics.bytesApplied += bytes
     this.#sinceSnapshot.entries++
-    this.#sinceSnapshot.bytes += bytes
+    this.#sinceSnapshot.bytes += payloadBytes(entry)
     return result
   }
 

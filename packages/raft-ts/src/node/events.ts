@@ -26,53 +26,34 @@ export type RaftNodeEvent =
 /** Monotonic counters since the node started. */
 export interface RaftNodeMetrics {
   ticks: number
-  proposals: number
-  /** Proposals that ended with an error. */
-  proposalsFailed: number
   readsServed: number
   readRounds: number
-  readies: number
   writes: number
   entriesWritten: number
-  entriesApplied: number
-  bytesApplied: number
   messagesSent: number
   messagesReceived: number
-  peersUnreachable: number
   /** How often a peer's process was reported to have exited. */
   peersGone: number
-  campaigns: number
-  leaderChanges: number
   storageStalls: number
   snapshotsCreated: number
   snapshotsSent: number
   snapshotsReceived: number
-  snapshotsFailed: number
 }
 
 /** Creates the metrics with all counters at zero. */
 export function createMetrics(): RaftNodeMetrics {
   return {
     ticks: 0,
-    proposals: 0,
-    proposalsFailed: 0,
     readsServed: 0,
     readRounds: 0,
-    readies: 0,
     writes: 0,
     entriesWritten: 0,
-    entriesApplied: 0,
-    bytesApplied: 0,
     messagesSent: 0,
     messagesReceived: 0,
-    peersUnreachable: 0,
     peersGone: 0,
-    campaigns: 0,
-    leaderChanges: 0,
     storageStalls: 0,
     snapshotsCreated: 0,
     snapshotsSent: 0,
     snapshotsReceived: 0,
-    snapshotsFailed: 0,
   }
 }

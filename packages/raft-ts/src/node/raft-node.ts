@@ -226,10 +226,7 @@ export class RaftNode<R> implements AsyncDisposable {
     this.#raw = new RawNode({ ...raft, id: this.id, applied: this.applied, trace }, this.#machine.reader)
     await this.#transport.start({
       onMessages: messages => this.#onMessages(messages),
-      onUnreachable: peer => {
-        this.#metrics.peersUnreachable++
-        this.#guard(() => this.#raw.reportUnreachable(peer))
-      },
+      onUnreachable: peer => this.#guard(() => this.#raw.reportUnreachable(peer)),
       onGone: peer => {
         this.#metrics.peersGone++
         this.#guard(() => this.#raw.reportGone(peer))
@@ -255,7 +252,6 @@ export class RaftNode<R> implements AsyncDisposable {
   }
 
   async #carryOut(ready: Ready): Promise<void> {
-    this.#metrics.readies++
     if (ready.softState !== undefined) this.#onLeader(ready.softState.leader, ready.softState.role)
     this.#send(ready.messages)
     const writing = ready.mustSync ? this.#writer.write(ready) : undefined
@@ -319,7 +315,6 @@ export class RaftNode<R> implements AsyncDisposable {
       this.#tell({ kind: 'snapshotSent', to, index: snapshot.index })
     } catch (error) {
       if (error instanceof RaftNodeError && error.code === 'RAFT_LOG_CORRUPT') throw error
-      this.#metrics.snapshotsFailed++
       this.#tell({ kind: 'snapshotFailed', peer: to, index: snapshot.index, error })
     }
     if (!this.#isStopping) this.#guard(() => this.#raw.reportSnapshot(to, isDelivered))
@@ -385,7 +380,6 @@ export class RaftNode<R> implements AsyncDisposable {
   }
 
   #onTrace(event: TraceEvent): void {
-    if (event.kind === 'campaigned') this.#metrics.campaigns++
     this.#tell({ kind: 'core', event })
     // Report a lost leadership immediately, even while a pending write delays the next Ready.
     if (event.kind === 'roleChanged' && this.#role === 'leader' && event.role !== 'leader') {
@@ -395,7 +389,6 @@ export class RaftNode<R> implements AsyncDisposable {
 
   #onLeader(leader: NodeId, role: Role): void {
     if (leader === this.#leader && role === this.#role) return
-    if (leader !== this.#leader && leader !== NONE) this.#metrics.leaderChanges++
     this.#leader = leader
     this.#role = role
     this.#heartbeats = []
@@ -408,15 +401,9 @@ export class RaftNode<R> implements AsyncDisposable {
     const bytes = payloadBytes(entry)
     if (bytes > maxProposalBytes) throw badProposal(`it has ${bytes} bytes, at most ${maxProposalBytes} can be.`)
     const request = this.#request<Committed<R | ConfState>>(options)
-    this.#metrics.proposals++
     this.#proposals.add(entry, request)
     this.#wakeUp()
-    try {
-      return await request.promise
-    } catch (error) {
-      this.#metrics.proposalsFailed++
-      throw error
-    }
+    return await request.promise
   }
 
   #request<T>({ timeoutMs = this.#options.limits.requestTimeoutMs, signal }: RequestOptions): Request<T> {

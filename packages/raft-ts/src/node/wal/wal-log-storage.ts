@@ -36,9 +36,7 @@ type WalParts = Required<Pick<WalOptions, 'directory' | 'fileSystem' | 'segmentB
 
 /** The metrics of the log's disk operations. */
 export interface WalMetrics {
-  readonly batches: number
   readonly syncs: number
-  readonly bytesWritten: number
   readonly segments: number
 }
 
@@ -94,7 +92,7 @@ export class WalLogStorage implements LogStorage {
   #running: Promise<void> | undefined
   #failure: RaftNodeError | undefined
   #isClosed = false
-  #metrics = { batches: 0, syncs: 0, bytesWritten: 0 }
+  #syncs = 0
 
   constructor(options: WalParts, segments: Segments, recovered: Recovered) {
     this.#options = options
@@ -112,7 +110,7 @@ export class WalLogStorage implements LogStorage {
   }
 
   get metrics(): WalMetrics {
-    return { ...this.#metrics, segments: this.#segments.count }
+    return { syncs: this.#syncs, segments: this.#segments.count }
   }
 
   write(batch: LogBatch): Promise<void> {
@@ -220,7 +218,7 @@ export class WalLogStorage implements LogStorage {
     for (const batch of batches) await this.#append(batch)
     if (batches.length === 0) return
     await this.#segments.sync()
-    this.#metrics.syncs++
+    this.#syncs++
     for (const batch of batches) await this.#becomeDurable(batch)
   }
 
@@ -250,8 +248,6 @@ export class WalLogStorage implements LogStorage {
     if (Math.min(state.commit, last) > this.#writtenState.commit) addState(last)
     const bytes = writer.finish()
     await this.#segments.append(bytes, last)
-    this.#metrics.batches++
-    this.#metrics.bytesWritten += bytes.length
   }
 
   async #becomeDurable(batch: LogBatch): Promise<void> {
