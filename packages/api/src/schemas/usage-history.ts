@@ -1,29 +1,10 @@
+import { HISTORY_COLUMNS } from '@waiter/status/usage-history'
 import { z } from 'zod'
 
-const COLUMNS = {
-  requests: 'The requests that ended, including errors.',
-  errors: 'The requests with a status of 500 or above, a broken connection, a timeout, or no available instance.',
-  refused: 'The errors in which the request never reached an instance.',
-  'client-errors': 'The requests that an instance answered with a status from 400 to 499. They are not in `errors`.',
-  waiting: 'The most requests that waited for one service at once.',
-  'waiting-seconds': 'The time that all requests together waited for a slot.',
-  'busy-seconds': 'The time that all requests together spent on instances.',
-  'p50-ms': 'The median time from the grant of a slot to the end of the answer.',
-  'p95-ms': 'The 95th percentile of that time.',
-  'p99-ms': 'The 99th percentile of that time.',
-  instances: 'The most instances at once.',
-  'instance-seconds': 'The time that all instances together ran.',
-  'cold-starts': 'The starts of a first instance for which a request waited.',
-  'cold-start-seconds': 'The time that these starts took together.',
-  mem: 'The mean memory of one instance in MiB.',
-  'mem-peak': 'The highest memory of one instance in MiB.',
-  cpus: 'The mean number of cores that one instance used.',
-  'cpu-wait-seconds': 'The time that the threads of all instances waited for a core. 0 where that cannot be measured.',
-  'measured-seconds': 'The instance time for which `mem` and `cpus` were measured.',
-}
-
 const columnsOf = (value: z.ZodType) =>
-  z.strictObject(Object.fromEntries(Object.entries(COLUMNS).map(([name, text]) => [name, value.describe(text)])))
+  z.strictObject(
+    Object.fromEntries(Object.entries(HISTORY_COLUMNS).map(([name, text]) => [name, value.describe(text)])),
+  )
 
 export const usageHistorySchema: z.ZodType = z.lazy(() =>
   z.strictObject({

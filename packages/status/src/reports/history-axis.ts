@@ -1,6 +1,12 @@
 import type { Millis } from '@waiter/base'
 import { formatIsoTime } from '@waiter/services'
-import type { DeploymentMark, HistoryColumns, HistoryPeriod, UsageHistory } from './usage-history.ts'
+import {
+  type DeploymentMark,
+  HISTORY_COLUMNS,
+  type HistoryColumns,
+  type HistoryPeriod,
+  type UsageHistory,
+} from './usage-history.ts'
 
 /** The limit on the tokens whose sum one question may ask for. */
 export const HISTORY_TOKENS_MAX = 50
@@ -12,27 +18,7 @@ const PERIODS: Readonly<Record<HistoryPeriod, { readonly stepMs: number; readonl
   '7d': { stepMs: 1_800_000, steps: 336 },
 }
 
-const COLUMNS: readonly (keyof HistoryColumns)[] = [
-  'requests',
-  'errors',
-  'refused',
-  'client-errors',
-  'waiting',
-  'waiting-seconds',
-  'busy-seconds',
-  'p50-ms',
-  'p95-ms',
-  'p99-ms',
-  'instances',
-  'instance-seconds',
-  'cold-starts',
-  'cold-start-seconds',
-  'mem',
-  'mem-peak',
-  'cpus',
-  'cpu-wait-seconds',
-  'measured-seconds',
-]
+const COLUMNS = Object.keys(HISTORY_COLUMNS) as (keyof HistoryColumns)[]
 
 /** A router's question to the leader. Without tokens and a service id, it asks for the sum of all services. */
 export interface HistoryQuery {

@@ -6,48 +6,38 @@ export type HistoryPeriod = '1h' | '6h' | '24h' | '7d'
 /** One value for each step, oldest first. Null means that the value is not known. */
 export type HistoryColumn = readonly (number | null)[]
 
+/** The meaning of each column, which the OpenAPI document shows. */
+export const HISTORY_COLUMNS = {
+  requests: 'The requests that ended, including errors.',
+  errors: 'The requests with a status of 500 or above, a broken connection, a timeout, or no available instance.',
+  refused: 'The errors in which the request never reached an instance.',
+  'client-errors': 'The requests that an instance answered with a status from 400 to 499. They are not in `errors`.',
+  // For several services, this is the figure of the worst one.
+  waiting: 'The most requests that waited for one service at once.',
+  'waiting-seconds': 'The time that all requests together waited for a slot.',
+  'busy-seconds': 'The time that all requests together spent on instances.',
+  'p50-ms': 'The median time from the grant of a slot to the end of the answer.',
+  'p95-ms': 'The 95th percentile of that time.',
+  'p99-ms': 'The 99th percentile of that time.',
+  // This includes those that start, stop or are on standby.
+  instances: 'The most instances at once.',
+  'instance-seconds': 'The time that all instances together ran.',
+  'cold-starts': 'The starts of a first instance for which a request waited.',
+  'cold-start-seconds': 'The time that these starts took together.',
+  // It compares with the parameter `mem`.
+  mem: 'The mean memory of one instance in MiB.',
+  'mem-peak': 'The highest memory of one instance in MiB.',
+  // It compares with the parameter `cpus`.
+  cpus: 'The mean number of cores that one instance used.',
+  'cpu-wait-seconds': 'The time that the threads of all instances waited for a core. 0 where that cannot be measured.',
+  'measured-seconds': 'The instance time for which `mem` and `cpus` were measured.',
+} as const
+
 /**
  * The figures of each step. All columns have the same length. Counts and times are 0 in a step without traffic, and
  * null before the record begins. Latencies are null without answers, and memory and CPU without a measurement.
  */
-export interface HistoryColumns {
-  /** The requests that ended, including errors. */
-  readonly requests: HistoryColumn
-  /** The requests with a status of 500 or above, a broken connection, a timeout, or no available instance. */
-  readonly errors: HistoryColumn
-  /** The errors in which the request never reached an instance. */
-  readonly refused: HistoryColumn
-  /** The requests that an instance answered with a status from 400 to 499. They are not in `errors`. */
-  readonly 'client-errors': HistoryColumn
-  /** The highest number of requests that waited for a slot at once. For several services, that of the worst one. */
-  readonly waiting: HistoryColumn
-  /** The time that all requests together waited for a slot. */
-  readonly 'waiting-seconds': HistoryColumn
-  /** The time that all requests together spent on instances. */
-  readonly 'busy-seconds': HistoryColumn
-  /** Latencies run from the grant of a slot to the end of the answer. */
-  readonly 'p50-ms': HistoryColumn
-  readonly 'p95-ms': HistoryColumn
-  readonly 'p99-ms': HistoryColumn
-  /** The highest number of instances, including those that start, stop or are on standby. */
-  readonly instances: HistoryColumn
-  /** The time that all instances together ran. */
-  readonly 'instance-seconds': HistoryColumn
-  /** The starts of a first instance for which a request waited. */
-  readonly 'cold-starts': HistoryColumn
-  /** The time that these starts took together. */
-  readonly 'cold-start-seconds': HistoryColumn
-  /** The mean memory of one instance in MiB, which compares with the parameter `mem`. */
-  readonly mem: HistoryColumn
-  /** The highest memory of one instance in MiB. */
-  readonly 'mem-peak': HistoryColumn
-  /** The mean number of cores that one instance used, which compares with the parameter `cpus`. */
-  readonly cpus: HistoryColumn
-  /** The time that the threads of all instances waited for a core. It is 0 where that cannot be measured. */
-  readonly 'cpu-wait-seconds': HistoryColumn
-  /** The part of the instance time for which `mem` and `cpus` were measured. */
-  readonly 'measured-seconds': HistoryColumn
-}
+export type HistoryColumns = { readonly [Name in keyof typeof HISTORY_COLUMNS]: HistoryColumn }
 
 /** A write of the token that led to another service. */
 export interface DeploymentMark {
