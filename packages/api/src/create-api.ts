@@ -1,4 +1,5 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
+import { attempt } from '@waiter/base'
 import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { ALL_METHODS, LoggedExchange, type RequestContext, toRequestError } from '@waiter/router'
 import { REQUEST_MESSAGES } from '@waiter/services'
@@ -24,7 +25,7 @@ import { addDiskRoutes } from './cluster/disk-routes.ts'
 import { addDrainRoutes } from './cluster/drain-routes.ts'
 import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
-import { type EndpointSpec, Endpoints } from './contract/endpoint.ts'
+import { EndpointRegistry, type EndpointSpec, Endpoints } from './contract/endpoint.ts'
 import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
 import { addAsideRoutes } from './data/aside-routes.ts'
 import { addDataRoutes } from './data/data-routes.ts'
@@ -152,53 +153,54 @@ function addEndpoints(
   parts: ApiParts,
   watch: InstanceWatch,
   dashboard: DashboardRoutes,
-): Endpoints {
-  const endpoints = new Endpoints(app, parts)
-  addBasicRoutes(endpoints, parts, call => dashboard.showPage(call))
-  addReadyRoute(endpoints, parts)
-  dashboard.addTo(endpoints)
-  addAuthRoutes(endpoints, parts)
-  addConsentRoutes(endpoints, parts)
-  addTokenRoutes(endpoints, parts)
-  addTokenLockRoutes(endpoints, parts)
-  addQueueRoutes(endpoints, parts)
-  addTagRoutes(endpoints, parts)
-  addSecretRoutes(endpoints, parts)
-  addRegistryRoutes(endpoints, parts)
-  addDataRoutes(endpoints, parts)
-  addReleaseRoutes(endpoints, parts)
-  addBuildRoutes(endpoints, parts)
-  addNodeCheckRoute(endpoints, parts)
-  addCheckRoute(endpoints, parts)
-  addTaskRoutes(endpoints, parts)
-  const tokenWatchers = addTokenListRoutes(endpoints, parts)
+): EndpointRegistry {
+  const registry = new EndpointRegistry(app)
+  const tagged = (tag: string) => new Endpoints(registry, parts, tag)
+  addBasicRoutes(tagged('operations'), parts, call => dashboard.showPage(call))
+  addReadyRoute(tagged('operations'), parts)
+  dashboard.addTo(tagged('pages'))
+  addAuthRoutes(tagged('authentication'), parts)
+  addConsentRoutes(tagged('pages'), parts)
+  addTokenRoutes(tagged('tokens'), parts)
+  addTokenLockRoutes(tagged('tokens'), parts)
+  addQueueRoutes(tagged('deployments'), parts)
+  addTagRoutes(tagged('tokens'), parts)
+  addSecretRoutes(tagged('tokens'), parts)
+  addRegistryRoutes(tagged('tokens'), parts)
+  addDataRoutes(tagged('data'), parts)
+  addReleaseRoutes(tagged('deployments'), parts)
+  addBuildRoutes(tagged('deployments'), parts)
+  addNodeCheckRoute(tagged('deployments'), parts)
+  addCheckRoute(tagged('deployments'), parts)
+  addTaskRoutes(tagged('tasks'), parts)
+  const tokenWatchers = addTokenListRoutes(tagged('tokens'), parts)
   // Register this before `/apps/:id`, which would treat `instances` as a service id.
-  addInstanceWatchRoutes(endpoints, parts, watch)
-  addAppRoutes(endpoints, parts)
-  addInstanceRoutes(endpoints, parts)
-  addLogRoutes(endpoints, parts)
-  addServiceLogRoutes(endpoints, parts)
-  addSwitchRoutes(endpoints, parts)
-  addStateRoutes(endpoints, parts, { instances: watch, tokens: tokenWatchers })
-  addStatusRoutes(endpoints, parts)
-  addAdviceRoutes(endpoints, parts)
-  addHistoryRoute(endpoints, parts)
-  addServiceIdRoutes(endpoints, parts)
-  addPingRoutes(endpoints, parts)
-  addAsyncRoutes(endpoints, parts)
-  addMetricsRoutes(endpoints, parts)
-  addTokenDemandRoute(endpoints, parts)
-  addExternalMetricsRoutes(endpoints, parts)
-  addEjectRoutes(endpoints, parts)
-  addDrainRoutes(endpoints, parts)
-  addClusterRoutes(endpoints, parts)
-  addAsideRoutes(endpoints, parts)
-  addDiskRoutes(endpoints, parts)
-  addPlatformRoutes(endpoints, parts)
-  addSnapshotRoutes(endpoints, parts)
-  addStaticRoutes(endpoints)
-  addOpenApiRoutes(endpoints, parts.options.version)
-  return endpoints
+  addInstanceWatchRoutes(tagged('instances'), parts, watch)
+  addAppRoutes(tagged('services'), parts)
+  addInstanceRoutes(tagged('instances'), parts)
+  addLogRoutes(tagged('instances'), parts)
+  addServiceLogRoutes(tagged('instances'), parts)
+  addSwitchRoutes(tagged('services'), parts)
+  addStateRoutes(tagged('state'), parts, { instances: watch, tokens: tokenWatchers })
+  addStatusRoutes(tagged('services'), parts)
+  addAdviceRoutes(tagged('services'), parts)
+  addHistoryRoute(tagged('services'), parts)
+  addServiceIdRoutes(tagged('services'), parts)
+  addPingRoutes(tagged('services'), parts)
+  addAsyncRoutes(tagged('asynchronous requests'), parts)
+  addMetricsRoutes(tagged('metrics'), parts)
+  addTokenDemandRoute(tagged('tokens'), parts)
+  addExternalMetricsRoutes(tagged('metrics'), parts)
+  addEjectRoutes(tagged('instances'), parts)
+  addDrainRoutes(tagged('operations'), parts)
+  addClusterRoutes(tagged('operations'), parts)
+  addAsideRoutes(tagged('data'), parts)
+  addDiskRoutes(tagged('operations'), parts)
+  addPlatformRoutes(tagged('operations'), parts)
+  addSnapshotRoutes(tagged('operations'), parts)
+  addStaticRoutes(tagged('pages'))
+  addOpenApiRoutes(tagged('pages'), registry.specs, parts.options.version)
+  return registry
 }
 
 /** Returns the token that a call names in its query or header, for use in error responses. */
@@ -237,11 +239,8 @@ function readRequest(head: RequestHead): ReadRequest {
 /** Compares two paths, ignoring differences in percent-encoding. */
 function isSamePath(one: string, other: string): boolean {
   if (one === other) return true
-  try {
-    return decodeURI(one) === decodeURI(other)
-  } catch {
-    return false // The path has an invalid percent-encoding.
-  }
+  // The decoding throws if a path has an invalid percent-encoding.
+  return attempt(() => decodeURI(one) === decodeURI(other)) ?? false
 }
 
 const NOT_FOUND: RequestError = { status: 404, message: REQUEST_MESSAGES['not-found'] }

@@ -26,7 +26,6 @@ export function addAdviceRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/advice',
       summary: 'Suggest changes to a token',
       description: 'The list is empty unless the name is a token whose service the caller may inspect.',
-      tag: 'services',
       access: 'user',
       query: { name: text('A token.') },
       answers: { 200: { description: 'The most urgent one comes first.', json: adviceSchema } },

@@ -13,7 +13,6 @@ const AWAIT_TIMEOUT_MS_MAX = 300_000
 /** Extra time for the round trip of a query to the routers. */
 const ROUND_TRIP_MS = 1_000
 
-const TAG = 'instances'
 const signalSchema = z.strictObject({
   'signal-response': z.strictObject({ message: z.string(), success: z.boolean() }),
 })
@@ -41,7 +40,6 @@ export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/apps/:id/instance/:iid/expire',
       summary: 'Replace an instance: a new one starts, then this one stops',
-      tag: TAG,
       access: 'control',
       query: { timeout: integer('timeout', "Ignored. The original's clients send it.", DRAIN_TIMEOUT_MS_MAX) },
       answers,
@@ -55,7 +53,6 @@ export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/apps/:id/instance/:iid/kill',
       summary: 'Stop an instance after its running requests',
-      tag: TAG,
       access: 'control',
       query: { timeout, force: flag('Stop it at once.') },
       answers,
@@ -77,7 +74,6 @@ function addAwait(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/apps/:id/await/:goal-state',
       summary: 'Wait until every router knows that a service is deleted, exists or is healthy',
-      tag: TAG,
       access: 'user',
       query: {
         timeout: integer('timeout', 'Milliseconds to wait at most; required.', AWAIT_TIMEOUT_MS_MAX),

@@ -43,7 +43,6 @@ export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: "List or read the files of an instance's directory",
       description:
         'Without `file` a listing; with it the bytes of that file. `range: bytes=-4096` gives its end. Nothing outside of the directory is shown, whatever links say.',
-      tag: 'instances',
       access: 'operate',
       query: {
         'instance-id': text('Of the instance; required.'),

@@ -19,7 +19,6 @@ import { findService } from './apps.ts'
  */
 const REFRESH_TIMEOUT_MS = 2_000
 
-const TAG = 'services'
 const doneSchema = z.strictObject({ 'service-id': z.string(), success: z.boolean() })
 const switchedSchema = z.strictObject({
   action: z.enum(['suspend', 'resume']),
@@ -37,7 +36,6 @@ export function addSwitchRoutes(endpoints: Endpoints, parts: ApiParts): void {
           method,
           path: `/apps/:id/${action}`,
           summary: action === 'suspend' ? 'Refuse requests of a service with 503' : 'Take requests of a service again',
-          tag: TAG,
           access: 'control',
           isChange: true,
           answers: { 200: { description: 'Every router that answers knows.', json: switchedSchema } },
@@ -61,7 +59,6 @@ export function addSwitchRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/apps/:id/refresh',
       summary: "Have all routers read a service's overrides and suspension anew",
       description: 'They follow the store by themselves; this is for those who want to be sure.',
-      tag: TAG,
       access: 'control',
       answers: { 200: { description: 'success: whether every router said so.', json: doneSchema } },
     },
@@ -80,7 +77,6 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path,
       summary: 'Show the overrides of a service',
-      tag: TAG,
       access: 'control',
       answers: {
         200: {
@@ -109,7 +105,6 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Change parameters without a new version',
       description:
         'Merged over the overrides in force. Only parameters that docs/reference/parameters.md lists as changeable.',
-      tag: TAG,
       access: 'control',
       body: withKeys(
         'Overrides',
@@ -134,7 +129,6 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'delete',
       path,
       summary: 'Drop all overrides of a service',
-      tag: TAG,
       access: 'control',
       answers: { 200: { description: 'None is in force.', json: doneSchema } },
     },

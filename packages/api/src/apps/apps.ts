@@ -31,7 +31,6 @@ const METRICS_TIMEOUT_MS = 3_000
 /** The longest wait for all routers to drop a deleted service. */
 const AGREE_TIMEOUT_MS_MAX = 300_000
 
-const TAG = 'services'
 const effectiveParameters = flag('Adds `effective-parameters`: the description with defaults and overrides.')
 
 /** `/apps` and `/apps/:id`. The data comes from the leader, so it covers the whole cluster. */
@@ -43,7 +42,6 @@ export function addAppRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'List services, by default those that you manage',
       description:
         'Those that the caller manages; with `run-as-user` (`*`: anybody) those of others too, whose `env` shows no values.',
-      tag: TAG,
       access: 'user',
       query: {
         include: include('include', ['effective-parameters', 'healthy-instances', 'references', 'token-fallback']),
@@ -72,7 +70,6 @@ export function addAppRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/apps/:id',
       summary: 'Show a service: instances, last scaling decision, problem',
-      tag: TAG,
       access: 'user',
       query: {
         include: include('include', ['effective-parameters', 'metrics', 'references', 'token-fallback']),
@@ -109,7 +106,6 @@ function addDeletion(endpoints: Endpoints, parts: ApiParts): void {
       method: 'delete',
       path: '/apps/:id',
       summary: 'Stop a service; the next request starts it again',
-      tag: TAG,
       access: 'control',
       query: {
         timeout: integer('timeout', 'Milliseconds to wait for all routers to know.', AGREE_TIMEOUT_MS_MAX),

@@ -23,7 +23,6 @@ import { endsAsyncRequest } from '@waiter/slots'
 import { type ApiCall, type ApiParts, leaderOf, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 
-const TAG = 'asynchronous requests'
 const DESCRIPTION = 'The address is what a service’s answer 202 had as `location`; it is sealed, and cannot be made up.'
 
 /** `/waiter-async/v2/…`: any router forwards these calls to the instance that works on the request. */
@@ -48,7 +47,6 @@ export function addAsyncRoutes(endpoints: Endpoints, parts: ApiParts): void {
         path: '/waiter-async/v2/status/*',
         summary: method === 'get' ? 'How does an asynchronous request go?' : 'Have an asynchronous request cancelled',
         description: DESCRIPTION,
-        tag: TAG,
         access: 'use',
         answers:
           method === 'get'
@@ -73,7 +71,6 @@ export function addAsyncRoutes(endpoints: Endpoints, parts: ApiParts): void {
         path: '/waiter-async/v2/result/*',
         summary: 'The result of an asynchronous request, which is over with that',
         description: DESCRIPTION,
-        tag: TAG,
         access: 'use',
         answers: { 200: { description: 'As the service answers.' } },
       },

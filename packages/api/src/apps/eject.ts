@@ -24,7 +24,6 @@ export function addEjectRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/eject',
       summary: 'Have this router avoid an instance, for 5 minutes at most',
-      tag: 'instances',
       access: 'control',
       body: bodySchema,
       answers: {
@@ -54,7 +53,6 @@ export function addEjectRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/ejected/:service-id',
       summary: 'List the instances that this router avoids',
-      tag: 'instances',
       access: 'user',
       answers: {
         200: { description: 'Their ids.', json: z.strictObject({ 'ejected-instances': z.array(z.string()) }) },

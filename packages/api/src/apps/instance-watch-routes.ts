@@ -39,7 +39,6 @@ export function addInstanceWatchRoutes(endpoints: Endpoints, parts: ApiParts, wa
       summary: 'Watch healthy instances',
       description:
         'A stream of JSON lines, first `initial`, then `events`. It ends when there was nothing to tell for `streaming-timeout` milliseconds, and when the reader is too slow.',
-      tag: 'instances',
       access: 'user',
       query: {
         watch: flag('Must be true.'),

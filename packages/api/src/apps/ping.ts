@@ -40,7 +40,6 @@ export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
         path: '/waiter-ping',
         summary: 'Start the selected service if needed, and check its health',
         description: '200 also if it does not. `x-waiter-timeout` (ms, 300000 when absent) limits the whole.',
-        tag: 'services',
         access: 'use',
         query: {
           exclude: text('`service-state`: do not ask all routers.'),

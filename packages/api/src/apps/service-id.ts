@@ -12,7 +12,6 @@ export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void 
         method: 'get',
         path,
         summary: 'Show the id of the service that the headers or the host select',
-        tag: 'services',
         access: 'use',
         query: { latest: flag('Never an older version.') },
         answers: { 200: { description: 'The id.', media: ['text/plain'] } },

@@ -69,7 +69,6 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
       method: 'get',
       path: '/logs',
       summary: 'Read the output of all instances',
-      tag: 'instances',
       access: 'operate',
       query: QUERY,
       answers: { 200: { description: 'Lines, oldest first.', json: logSchema } },

@@ -22,7 +22,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest } from '../contract/query.ts'
 import { releasesOf, requireOwnRelease } from '../releases/release-access.ts'
 import { sendPieces } from '../send-pieces.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted } from '../writers/token-refusals.ts'
 
 export const BUILD_COMMAND_CHARS_MAX = 8192
 const IMAGE_CHARS_MAX = 1024
@@ -64,7 +64,6 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Build an uploaded release for a token, or join the build that has the same inputs',
       description:
         'Give either a `command` or the text of a `dockerfile`. The build has the `run-as-user` and `env` of `description`, and at least its `mem`; the key `mem` sets the limit exactly. A `command` also gets the `secrets` of the token that the request names. It does not change the token.',
-      tag: 'deployments',
       access: 'change-token',
       body: buildRequest,
       answers: {
@@ -81,15 +80,15 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       if (dockerfile !== undefined && secrets.length > 0) throw badRequest('The build of a Dockerfile gets no secrets.')
       const request = { ...body, description: body.description as JsonObject }
       const context = await readContext(call, parts, body.token)
-      const order =
+      const order = accepted<HostOrder>(
         dockerfile === undefined
           ? planBuild({ ...request, command: command! }, context)
-          : planDockerfileBuild({ ...request, dockerfile }, context)
-      if (!order.ok) throw tokenFailure(order.error)
+          : planDockerfileBuild({ ...request, dockerfile }, context),
+      )
       releasesOf(parts)
       const source = await requireOwnRelease(call, parts, body.token, body.source)
       if (source.build !== undefined) throw badRequest('source must be an uploaded release, not the result of a build.')
-      await streamBuild(call, parts, await addSecrets(call, parts, order.value, secrets))
+      await streamBuild(call, parts, await addSecrets(call, parts, order, secrets))
       return takenOver()
     },
   )
@@ -99,7 +98,6 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/image-check',
       summary: 'Pull an image for a token on one host, and report its digest and port',
       description: 'The pull uses the logins of the `run-as-user` of `description`. It does not change the token.',
-      tag: 'deployments',
       access: 'change-token',
       body: imageRequest,
       answers: {
@@ -112,10 +110,9 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, body }) => {
       const request = { ...body, description: body.description as JsonObject }
-      const order = planPull(request, await readContext(call, parts, body.token))
-      if (!order.ok) throw tokenFailure(order.error)
-      if ('kind' in order.value) return call.body(`${JSON.stringify(order.value)}\n`, 200, { 'content-type': LINES })
-      await streamBuild(call, parts, order.value)
+      const order = accepted(planPull(request, await readContext(call, parts, body.token)))
+      if ('kind' in order) return call.body(`${JSON.stringify(order)}\n`, 200, { 'content-type': LINES })
+      await streamBuild(call, parts, order)
       return takenOver()
     },
   )

@@ -19,7 +19,6 @@ export function addNodeCheckRoute(endpoints: Endpoints, parts: ApiParts): void {
       path: '/node-check',
       summary: "List the versions of Node.js that a token's release can get on each host",
       description: '`description` is the token to be written.',
-      tag: 'deployments',
       access: 'user',
       body: z.strictObject({
         description: z.looseObject({}, { error: 'description must be the token that will name the release.' }),

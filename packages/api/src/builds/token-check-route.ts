@@ -7,7 +7,8 @@ import { text } from '../contract/query.ts'
 import { requireSameDataUser } from '../data/data-guards.ts'
 import { requireUnusedTags } from '../deployments/tag-warnings.ts'
 import { requireKnownKeys } from '../version-gate.ts'
-import { checkCronTimes, tokenFailure } from '../writers/token-service.ts'
+import { accepted } from '../writers/token-refusals.ts'
+import { checkCronTimes } from '../writers/token-service.ts'
 import { readContext } from './build-routes.ts'
 
 /** Registers `/token-check`. */
@@ -18,7 +19,6 @@ export function addCheckRoute(endpoints: Endpoints, parts: ApiParts): void {
       path: '/token-check',
       summary: 'Check whether a deployment could build and write a token',
       description: 'This changes nothing. The `release` of `description` need not exist.',
-      tag: 'deployments',
       access: 'change-token',
       query: { token: text('The token.') },
       body: z.strictObject({
@@ -32,15 +32,13 @@ export function addCheckRoute(endpoints: Endpoints, parts: ApiParts): void {
       const { requester, exchange } = call.env
       const body = description as JsonObject
       const input = { token, body, requester, host: exchange.head.authority, nowMs: Date.now() }
-      const decided = await parts.tokenService.check(input)
-      if (!decided.ok) throw tokenFailure(decided.error)
+      const decided = accepted(await parts.tokenService.check(input))
       await checkCronTimes(input)
       await requireKnownKeys(parts, token, body)
       await requireSameDataUser(call, parts, token, body)
       const context = await readContext(call, parts, token)
-      if (trial !== true) await requireUnusedTags(parts, token, context.existing, decided.value.record)
-      const limits = mem === undefined ? undefined : planLimits({ token, description: body, mem }, context, false)
-      if (limits?.ok === false) throw tokenFailure(limits.error)
+      if (trial !== true) await requireUnusedTags(parts, token, context.existing, decided.record)
+      if (mem !== undefined) accepted(planLimits({ token, description: body, mem }, context, false))
       return call.json({})
     },
   )

@@ -52,7 +52,6 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'List the control nodes: role, leader, and how far each is behind',
       description:
         'Only the leader knows how far the others are, when they were heard, what hosts run, and which routers there are; without one, a control node tells what it knows.',
-      tag: 'operations',
       access: 'user',
       answers: { 200: { description: 'As the leader sees them, or another control node.', json: membersSchema } },
     },
@@ -63,7 +62,6 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/cluster/transfer-leader',
       summary: 'Make another control node the leader',
-      tag: 'operations',
       access: 'administrator',
       query: { node: text('Name of the node; it must be a voter.') },
       answers: { 200: { description: 'It leads.', json: z.strictObject({ leader: z.string() }) } },
@@ -83,7 +81,6 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
         'Answers when it is noted. Its routers drain; the node is demoted and let go as soon as another one has taken its place; its processes ' +
         'then end by themselves. It is gone when `/cluster/members` does not list it any more. Refused when those that are ' +
         'left could not decide anything.',
-      tag: 'operations',
       access: 'administrator',
       query: {
         node: text('Name of the node.'),

@@ -26,24 +26,23 @@ const disksSchema = z.strictObject({
 
 /** Registers the calls that show and free disk space. */
 export function addDiskRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const common = { tag: 'operations', access: 'administrator' } as const
   endpoints.add(
     {
-      ...common,
       method: 'get',
       path: PATH,
       summary: 'Show what takes the disk space of each host',
+      access: 'administrator',
       answers: { 200: { description: 'The disks, and the hosts that have not answered.', json: disksSchema } },
     },
     async ({ call }) => call.json(await measure(await openHosts(parts))),
   )
   endpoints.add(
     {
-      ...common,
       method: 'post',
       path: PATH,
       summary: 'Remove unused releases, images and caches, and the files of ended instances',
       description: "It removes no data directory, and no files that are reported as an application's data.",
+      access: 'administrator',
       answers: { 200: { description: 'The disks afterwards.', json: disksSchema } },
     },
     async ({ call }) => {
@@ -55,10 +54,10 @@ export function addDiskRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
   endpoints.add(
     {
-      ...common,
       method: 'delete',
       path: '/temporary-files',
       summary: "Delete the files of a token's ended instances, even those that could still be kept",
+      access: 'administrator',
       query: { token: text('The token, or the id of a service.') },
       answers: {
         200: {

@@ -38,7 +38,6 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/drain',
       summary: 'Show whether this node drains',
-      tag: 'operations',
       access: 'user',
       answers: { 200: { description: 'Whether, and since when.', json: drainSchema } },
     },
@@ -51,7 +50,6 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Take a node out of service',
       description:
         'Its routers get no slots of their own any more; what comes all the same is served with slots that others lend. It lasts until `/undrain`, or until the router process ends. When all nodes of a host drain, and others do not, what runs on that host is started on others, then stopped there.',
-      tag: 'operations',
       access: 'administrator',
       query: {
         node: text('Another node; this one when absent.'),
@@ -80,7 +78,6 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/undrain',
       summary: 'Put a drained node back into service',
-      tag: 'operations',
       access: 'administrator',
       query: { node: text('Another node; this one when absent.') },
       answers: { 200: { description: 'It serves.', json: drainSchema } },

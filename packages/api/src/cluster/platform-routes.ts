@@ -26,7 +26,6 @@ export function addPlatformRoutes(endpoints: Endpoints, { leader }: ApiParts): v
       method: 'get',
       path: '/cluster/platforms',
       summary: 'List the platforms, and whether they are reachable',
-      tag: 'operations',
       access: 'user',
       answers: { 200: { description: 'As the leader sees them.', json: platformsSchema } },
     },

@@ -40,7 +40,6 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Take a snapshot',
       description:
         'Has what tokens have, secrets in their `env` as well. Of any size: its last line is a checksum, without which it is not whole. It lists releases; `/cluster/releases/{id}` has their archives.',
-      tag: 'operations',
       access: 'administrator',
       answers: { 200: { description: 'The file.', media: ['application/octet-stream'] } },
     },
@@ -63,7 +62,6 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Restore a snapshot; `force=true` replaces the present data',
       description:
         'The body is the file, of up to 4 GiB. All of it is checked before anything changes. It takes effect all at once, or not at all, up to 12 MiB of changes; more in `pieces`, each of them so.',
-      tag: 'operations',
       access: 'administrator',
       query: { force: flag('In place of what the cluster has; what the file does not have is deleted.') },
       answers: RESTORE_ANSWERS,
@@ -78,7 +76,6 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Restore one token from a snapshot',
       description:
         'The body is the file. The token, its secrets and its versions are replaced, and no other token changes.',
-      tag: 'operations',
       access: 'administrator',
       query: { token: text('The token; required.') },
       answers: RESTORE_ANSWERS,
@@ -123,7 +120,6 @@ function addRecoveryRoute(endpoints: Endpoints, parts: ApiParts): void {
       path: '/cluster/recover',
       summary: 'Write the tokens that Redis has lost back to it',
       description: 'It changes nothing if no token is lost.',
-      tag: 'operations',
       access: 'administrator',
       query: { 'accept-loss': flag('Drop the lost tokens instead, in all clusters that share the Redis.') },
       answers: {

@@ -36,8 +36,11 @@ export interface EndpointSpec {
   readonly answers: Readonly<Record<number, AnswerSpec>>
 }
 
+/** An endpoint names its `tag` only if it belongs to another section than its neighbours. */
+type Declaration = Omit<EndpointSpec, 'tag'> & { readonly tag?: string }
+
 /** A validated request to an endpoint. */
-export interface EndpointRequest<Spec extends EndpointSpec> {
+export interface EndpointRequest<Spec extends Declaration> {
   readonly call: ApiCall
   readonly query: QueryOf<Spec['query'] extends QueryShape ? Spec['query'] : Record<never, never>>
   readonly body: Spec['body'] extends z.ZodType ? z.output<Spec['body']> : undefined
@@ -49,22 +52,19 @@ export interface EndpointRequest<Spec extends EndpointSpec> {
 const BODY_LIMITS: JsonLimits = { charsMax: 1_048_576, depthMax: 16, itemsMax: 32_768 }
 export const BODY_BYTES_MAX = 1_048_576
 
-/** The registry of API endpoints. It routes and validates requests, and supplies the OpenAPI document. */
+/** Adds the endpoints of one section of the OpenAPI document, and validates their requests. */
 export class Endpoints {
-  readonly #app: Hono<ApiEnvironment>
+  readonly #registry: EndpointRegistry
   readonly #parts: ApiParts
-  readonly #specs: EndpointSpec[] = []
+  readonly #tag: string
 
-  constructor(app: Hono<ApiEnvironment>, parts: ApiParts) {
-    this.#app = app
+  constructor(registry: EndpointRegistry, parts: ApiParts, tag: string) {
+    this.#registry = registry
     this.#parts = parts
+    this.#tag = tag
   }
 
-  get specs(): readonly EndpointSpec[] {
-    return this.#specs
-  }
-
-  add<const Spec extends EndpointSpec>(
+  add<const Spec extends Declaration>(
     spec: Spec,
     handle: (request: EndpointRequest<Spec>) => Response | Promise<Response>,
   ): void {
@@ -82,7 +82,25 @@ export class Endpoints {
    * Registers an endpoint whose handler validates the request itself, because a schema cannot express its rules. Such a
    * handler also checks for an administrator itself.
    */
-  route(spec: EndpointSpec, handle: (call: ApiCall) => Response | Promise<Response>): void {
+  route(spec: Declaration, handle: (call: ApiCall) => Response | Promise<Response>): void {
+    this.#registry.register({ tag: this.#tag, ...spec }, handle)
+  }
+}
+
+/** All API endpoints. The registry routes requests, and supplies the OpenAPI document. */
+export class EndpointRegistry {
+  readonly #app: Hono<ApiEnvironment>
+  readonly #specs: EndpointSpec[] = []
+
+  constructor(app: Hono<ApiEnvironment>) {
+    this.#app = app
+  }
+
+  get specs(): readonly EndpointSpec[] {
+    return this.#specs
+  }
+
+  register(spec: EndpointSpec, handle: (call: ApiCall) => Response | Promise<Response>): void {
     this.#specs.push(spec)
     this.#app.on(spec.method.toUpperCase(), spec.path, handle)
   }

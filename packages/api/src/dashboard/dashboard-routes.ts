@@ -3,7 +3,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { flag } from '../contract/query.ts'
 import type { Dashboard } from './dashboard.ts'
 
-const COMMON = { method: 'get', tag: 'pages', access: 'user' } as const
+const COMMON = { method: 'get', access: 'user' } as const
 
 /** Serves `/dashboard/…` and the page at `/`. The dashboard's code is loaded on the first request from a browser. */
 export class DashboardRoutes {

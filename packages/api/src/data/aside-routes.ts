@@ -43,15 +43,14 @@ const load = () => import('./set-aside.ts')
 
 /** Registers the calls that list the files which hosts have set aside, and bring them back. */
 export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const common = { tag: 'data', access: 'user' } as const
   endpoints.add(
     {
-      ...common,
       method: 'get',
       path: PATH,
       summary: "List the files that a token's processes have left behind",
       description:
         "An entry is shown to the token's owner at the time of writing, that owner's editor and administrators.",
+      access: 'user',
       query: {
         ...TOKEN,
         'skip-tools': flag('Hosts may leave out the files in directories such as `node_modules`, and answer sooner.'),
@@ -70,10 +69,10 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
   endpoints.add(
     {
-      ...common,
       method: 'get',
       path: `${PATH}/archive`,
       summary: 'Download files that were set aside',
+      access: 'user',
       query: ENTRY,
       answers: { 200: { description: 'The tar file.', media: ['application/x-tar'] } },
     },
@@ -81,12 +80,12 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
   endpoints.add(
     {
-      ...common,
       method: 'post',
       path: `${PATH}/recovery`,
       summary: "Bring such files back when the token's next instance starts",
       description:
         'The token needs `keep` and `single-instance`. The order expires unless an instance starts within 15 minutes.',
+      access: 'user',
       query: ENTRY,
       answers: {
         200: {
@@ -100,10 +99,10 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
   endpoints.add(
     {
-      ...common,
       method: 'get',
       path: `${PATH}/recovery`,
       summary: 'Show whether those files are back',
+      access: 'user',
       query: { ...TOKEN, recovery: text('The answer to the order.') },
       answers: { 200: { description: '`skipped` has some of the files whose place was taken.', json: recoverySchema } },
     },

@@ -13,7 +13,7 @@ import {
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, mayManage, userOf } from '../api-context.ts'
 import { listDataRecords, readCreatedData } from '../operations/data-records.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { tokenRefusal } from '../writers/token-refusals.ts'
 import { leaveDataBehind, noticeFormerData } from './former-directories.ts'
 
 /** An editor may know of the directory of the token's present owner, but not of those of earlier owners. */
@@ -45,7 +45,7 @@ export async function requireSameDataUser(
   const problem =
     record && !isLeftBehind(record, stored, readWishes(call, body)) ? findDataProblem(record, { user }) : undefined
   if (problem === undefined) return
-  throw tokenFailure({ status: 409, message: `${problem.message} ${problem.advice}`, details: { token } })
+  throw tokenRefusal(token, 409, `${problem.message} ${problem.advice}`)
 }
 
 function isNew({ tokens }: ApiParts, token: string): boolean {

@@ -50,7 +50,6 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'List data directories, including those of deleted tokens',
       description:
         'Users see their own directories and those of the tokens that they edit, and administrators see all.',
-      tag: 'data',
       access: 'user',
       query: { token: text('Only the directories of this token, and of earlier tokens of its name.') },
       answers: { 200: { description: 'The directories, by token and owner.', json: z.array(directorySchema) } },
@@ -69,7 +68,6 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       description:
         'The host deletes the files as soon as it can, and the directory is listed as `removing` until then. If the host ' +
         'is not in the cluster, only the record is deleted, and the state is `forgotten`.',
-      tag: 'data',
       access: 'hand-over',
       query: {
         ...TARGET,
@@ -88,7 +86,6 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: PATH,
       summary: 'Record that a data directory has been copied to another host, or given to another user',
       description: 'No file is copied or changed. Instances on the former host stop.',
-      tag: 'data',
       access: 'administrator',
       query: {
         ...TARGET,
@@ -105,7 +102,6 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/temporary-files',
       summary: 'Look for files that the instances of a token would lose',
       description: 'The hosts look at the running instances. The answer includes what they have noticed before.',
-      tag: 'data',
       access: 'change-token',
       query: {
         token: text('The token.'),
@@ -147,7 +143,6 @@ function addTakeOverRoute(endpoints: Endpoints, parts: ApiParts): void {
       path: `${PATH}/take-over`,
       summary: 'Give a token the data directory of an earlier token of its name',
       description: 'The instances of the token stop. Its present directory stays, under the name in `replaced`.',
-      tag: 'data',
       access: 'hand-over',
       query: { ...TARGET, token: text('The name under which the directory is listed, such as `shop:91f3c04be6d8`.') },
       answers: { 200: { description: 'The directory, with the keys that Waiter had chosen for it.', json } },
@@ -164,7 +159,6 @@ function addHiddenFilesRoute(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/hidden-files',
       summary: "List the uploaded files that a token's kept paths hide",
-      tag: 'data',
       access: 'change-token',
       query: { token: text('The token.') },
       answers: { 200: { description: 'The SHA-256 of each file. A very long list is not `complete`.', json } },

@@ -4,17 +4,14 @@ import {
   chooseStarter,
   descriptionKey,
   editableOf,
-  findUnmetCondition,
   findVersion,
   isPermitted,
   type JsonObject,
   listKeptAccess,
-  mayChangeToken,
   mayInspect,
   mayOperate,
   type PreviousToken,
   planRollback,
-  refuseOtherWriter,
   resolveVersion,
   roleTowards,
   type TokenPostDecision,
@@ -39,7 +36,14 @@ import type { ApiParts } from '../api-context.ts'
 import { findGoneReleases, RELEASE_GONE, requireUsableRelease } from '../releases/release-access.ts'
 import { allowStepAgain, type RetryWishes, readStepOutput, readStepRun, reportSteps } from '../status/release-steps.ts'
 import { TokenInspector } from '../status/token-inspector.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import {
+  accepted,
+  requireLive,
+  requireMatch,
+  requireMayChange,
+  requireNoOtherWriter,
+  tokenRefusal,
+} from '../writers/token-refusals.ts'
 import { StoredQueue } from './stored-queue.ts'
 import { requireUnusedTags } from './tag-warnings.ts'
 
@@ -114,20 +118,19 @@ export class Deployments {
     const isOpen = services.oneUser !== undefined && (record['run-as-user'] ?? '*') === '*'
     const service = isOpen ? { ...record, 'run-as-user': services.oneUser } : record
     if (!mayInspect(requester, service, entitlements) && !mayOperate(requester, record, entitlements))
-      throw this.#refusal(403, `Only those who may read the logs of ${token} may read its release step`)
+      throw tokenRefusal(token, 403, `Only those who may read the logs of ${token} may read its release step`)
     const write = version === undefined ? record : findVersion(record, version)?.write
     const run = write && (await readStepRun(this.#parts, token, write))
     const which = version === undefined ? 'the latest version' : `the version ${version}`
-    if (run === undefined) throw this.#refusal(404, `No release step has run for ${which} of ${token}`)
+    if (run === undefined) throw tokenRefusal(token, 404, `No release step has run for ${which} of ${token}`)
     if (run.owner !== record.owner || run.user !== record['run-as-user'])
-      throw this.#refusal(403, `The release step of ${token} has run for another owner or run-as-user`)
+      throw tokenRefusal(token, 403, `The release step of ${token} has run for another owner or run-as-user`)
     return await readStepOutput(this.#parts, run, position)
   }
 
   async rollback(to: string | undefined): Promise<RolledBack> {
     const { token, requester } = this.#call
-    const otherWriter = refuseOtherWriter(token, await this.#read())
-    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
+    requireNoOtherWriter(token, await this.#read())
     const latest = await this.#readToChange()
     const rollout = this.#parts.rollouts.find(token, latest)
     const input = {
@@ -138,12 +141,11 @@ export class Deployments {
       rollout,
       config: this.#parts.options.services,
     }
-    const body = planRollback(input)
-    if (!body.ok) throw tokenFailure(body.error)
+    const body = accepted(planRollback(input))
     const keys = listKeptAccess(input)
     const kept = keys.length > 0 && { 'kept-access': keys }
-    await requireUsableRelease(this.#parts, this.#call, body.value)
-    const { etag, record } = await this.#write(latest, body.value, { isRetry: false })
+    await requireUsableRelease(this.#parts, this.#call, body)
+    const { etag, record } = await this.#write(latest, body, { isRetry: false })
     // A withdrawal outlasts writes, but a user who names a withdrawn version wants it to be tried again.
     if (!rollout?.withdrawn.some(({ key }) => key === descriptionKey(record))) {
       await this.#startWritten(record)
@@ -162,7 +164,7 @@ export class Deployments {
     const { refusal } = (await this.#inspector.link.withdrawVersion({ serviceId, token, etag, reason })) ?? {
       refusal: 'The leader runs an earlier release, which cannot withdraw it.',
     }
-    if (refusal !== undefined) throw this.#refusal(409, refusal)
+    if (refusal !== undefined) throw tokenRefusal(token, 409, refusal)
     return { etag, version: record.version ?? null }
   }
 
@@ -176,7 +178,8 @@ export class Deployments {
       return await this.#tryAgain(record, latest.service)
     const hasRun = (await readStepRun(this.#parts, token, record))?.state === 'succeeded'
     const again = hasRun ? ' Its release step has succeeded, and runs again only with --release-step.' : ''
-    throw this.#refusal(
+    throw tokenRefusal(
+      token,
       409,
       `The latest version of ${token} is not withdrawn.${again} To replace its instances: waiter restart ${quoteWord(token)}`,
     )
@@ -221,8 +224,8 @@ export class Deployments {
     const mayControl = (user: string): boolean => isPermitted('control', roleTowards(requester, user, entitlements))
     for (const user of running.length === 0 ? [record.owner] : running.map(({ status }) => status.user))
       if (!isOperator && !mayControl(user))
-        throw this.#refusal(403, `Only ${user} and administrators may restart ${token}`)
-    this.#requireMatch(record)
+        throw tokenRefusal(token, 403, `Only ${user} and administrators may restart ${token}`)
+    requireMatch(token, record, this.#call.ifMatch)
     const mayRestart = (user: string): boolean => (isOperator && user === record['run-as-user']) || mayControl(user)
     const pinned = details.filter(({ status }) => status.pinned && status.state !== 'idle' && mayRestart(status.user))
     for (const { status, instances } of [...running, ...pinned]) {
@@ -266,17 +269,17 @@ export class Deployments {
   #start(standing: TokenStanding, requester: string): void {
     const { token, record } = standing
     const { services: config, entitlements } = this.#parts.options
-    const resolved = resolveVersion(record, { token, requester, config, entitlements })
-    if (!resolved.ok) throw tokenFailure(resolved.error)
-    const { definition, reference: sourceTokens, isPreauthorized, effective } = resolved.value
+    const resolved = accepted(resolveVersion(record, { token, requester, config, entitlements }))
+    const { definition, reference: sourceTokens, isPreauthorized, effective } = resolved
     const mayStart = isPreauthorized || mayOperate(requester, record, entitlements)
     if (!mayStart && !entitlements.mayRunAs(requester, effective['run-as-user']))
-      throw this.#refusal(
+      throw tokenRefusal(
+        token,
         403,
         `Only ${effective['run-as-user']} may start ${token}, because it names no permitted-user`,
       )
     const { link } = this.#inspector
-    const succession = planSuccession(standing, resolved.value)
+    const succession = planSuccession(standing, resolved)
     if (succession !== undefined) link.wantSuccession(succession)
     // The leader ignores a succession if it has forgotten an idle predecessor, so ask as a waiting request would.
     if (standing.predecessor?.isHealthy !== true) link.needService(definition, sourceTokens)
@@ -296,30 +299,14 @@ export class Deployments {
   }
 
   async #read(): Promise<TokenRecord> {
-    const record = await this.#parts.tokenService.readLive(this.#call.token)
-    if (record === undefined) throw this.#refusal(404, `Couldn't find token ${this.#call.token}`)
-    return record
+    const { token } = this.#call
+    return requireLive(token, await this.#parts.tokenService.readLive(token))
   }
 
   async #readToChange(): Promise<TokenRecord> {
-    const { token, requester } = this.#call
     const record = await this.#read()
-    if (!mayChangeToken(requester, record, this.#parts.options.entitlements))
-      throw this.#refusal(
-        403,
-        `${token} is owned by ${record.owner}; its owner, its editor and administrators may do this`,
-      )
-    this.#requireMatch(record)
+    requireMayChange(this.#call, record, this.#parts.options.entitlements)
+    requireMatch(this.#call.token, record, this.#call.ifMatch)
     return record
-  }
-
-  #requireMatch(record: TokenRecord): void {
-    const { token, ifMatch } = this.#call
-    const unmet = findUnmetCondition({ ifMatch }, { token, etag: tokenEtag(record), isPresent: true })
-    if (unmet !== undefined) throw tokenFailure(unmet)
-  }
-
-  #refusal(status: number, message: string): WaiterError {
-    return tokenFailure({ status, message, details: { token: this.#call.token } })
   }
 }

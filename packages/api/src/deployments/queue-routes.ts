@@ -1,11 +1,11 @@
 import type { DeploymentQueue } from '@waiter/applications'
-import { COMMIT_ID, checkTokenName, isTagName, type JsonObject, refuseOtherWriter, TAG_RULE } from '@waiter/services'
+import { COMMIT_ID, checkTokenName, isTagName, type JsonObject, TAG_RULE } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 import { ownerForUpload } from '../releases/release-access.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted, requireNoOtherWriter, tokenFailure } from '../writers/token-refusals.ts'
 import { StoredQueue } from './stored-queue.ts'
 
 const ID = /^[\w-]{8,64}$/
@@ -21,7 +21,6 @@ const turnSchema: z.ZodType = z.lazy(() =>
 export function addQueueRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const common = {
     path: '/token-deployments',
-    tag: 'deployments',
     access: 'change-token',
     query: {
       token: text('The token.'),
@@ -35,10 +34,8 @@ export function addQueueRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const open = async (call: ApiCall, query: Readonly<Record<'token' | 'id' | 'tag', string | undefined>>) => {
     const { token = '', tag } = query
     if (tag !== undefined && !isTagName(tag)) throw badRequest(`The query parameter tag names no tag. ${TAG_RULE}`)
-    const name = checkTokenName(token, parts.options.services)
-    if (!name.ok) throw tokenFailure(name.error)
-    const otherWriter = refuseOtherWriter(token, parts.tokens.find(token)?.record)
-    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
+    accepted(checkTokenName(token, parts.options.services))
+    requireNoOtherWriter(token, parts.tokens.find(token)?.record)
     await ownerForUpload(call, parts, token)
     return { token, queue: new StoredQueue(parts.options.store, token, tag), named: nameDeployment(call, query.id) }
   }

@@ -8,7 +8,7 @@ import {
 } from '@waiter/services'
 import { refuseEndOfTags } from '@waiter/services/use'
 import type { ApiParts } from '../api-context.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { tokenRefusal } from '../writers/token-refusals.ts'
 
 export function presentOf(parts: ApiParts, token: string, record: TokenRecord): PresentToken {
   return { token, record, rollout: parts.rollouts.find(token, record), config: parts.options.services }
@@ -35,7 +35,7 @@ export async function requireUnusedTags(
   const disabled = listTagsAtStake(next, presentOf(parts, token, before))
   if (disabled.length === 0) return
   const message = refuseEndOfTags(token, disabled, await parts.versionUse.read(token, before), Date.now())
-  if (message !== undefined) throw tokenFailure({ status: 409, message, details: { token } })
+  if (message !== undefined) throw tokenRefusal(token, 409, message)
 }
 
 /** Names a token's tags, so that a client asks what a write would do to them only if there are any. */

@@ -60,7 +60,6 @@ export function addBasicRoutes(endpoints: Endpoints, parts: ApiParts, showPage: 
       path: '/settings',
       summary: 'Show the configuration in force, without secrets',
       description: 'With defaults; secrets are hidden.',
-      tag: 'operations',
       access: 'user',
       answers: {
         200: {
@@ -139,7 +138,6 @@ function addStatus(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/status',
       summary: 'Answer 200, or 503 while the node drains',
-      tag: 'operations',
       access: 'public',
       query: { include: include('include', ['request-info', 'server-info']) },
       answers: {

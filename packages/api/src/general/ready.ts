@@ -27,7 +27,6 @@ export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts
       path: '/ready',
       summary: 'Answer 200, or 503 if the router drains, is new or is cut off',
       description: 'A router that fails this check still serves what it can. If all routers fail it, use them all.',
-      tag: 'operations',
       access: 'public',
       query: { 'unless-all': flag('A router that is cut off fails only if one behind `router-service` passes.') },
       answers: {

@@ -13,12 +13,11 @@ const HEADERS = { 'content-type': 'image/svg+xml', 'cache-control': 'public,max-
 /** Registers `/favicon.ico` and `/images/:name`. */
 export function addStaticRoutes(endpoints: Endpoints): void {
   const answers = { 200: { description: 'The image.', media: ['image/svg+xml'] } }
-  endpoints.add(
-    { method: 'get', path: '/favicon.ico', summary: 'Icon', tag: 'pages', access: 'public', answers },
-    ({ call }) => call.body(ICON, 200, HEADERS),
+  endpoints.add({ method: 'get', path: '/favicon.ico', summary: 'Icon', access: 'public', answers }, ({ call }) =>
+    call.body(ICON, 200, HEADERS),
   )
   endpoints.add(
-    { method: 'get', path: '/images/:name', summary: 'Images of pages', tag: 'pages', access: 'public', answers },
+    { method: 'get', path: '/images/:name', summary: 'Images of pages', access: 'public', answers },
     ({ call, param }) => {
       const image = IMAGES.get(param('name'))
       if (image === undefined)

@@ -25,7 +25,6 @@ export function addRegistryRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const owner = text('The user whose services use the logins. Default: the caller.')
   const common = {
     path: '/registry-logins',
-    tag: 'tokens',
     access: 'registry-logins',
     query: { owner, registry: text('The host and port, as in the name of an image. Docker Hub is `docker.io`.') },
     answers: { 200: { description: "The user's logins, sorted by registry.", json: listSchema } },

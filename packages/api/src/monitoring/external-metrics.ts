@@ -32,7 +32,6 @@ export function addExternalMetricsRoutes(endpoints: Endpoints, parts: ApiParts):
       summary: 'Report the load of instances that clients reach without a router',
       description:
         'Body: `{cluster, "service-metrics": {service-id: {instance-id: {"updated-at", metrics: {"active-request-count", "last-request-time"}}}}}`. The caller must manage every service of it that runs.',
-      tag: 'metrics',
       access: 'control',
       body: bodySchema,
       answers: {
@@ -58,7 +57,6 @@ export function addExternalMetricsRoutes(endpoints: Endpoints, parts: ApiParts):
         method,
         path,
         summary: 'Refused',
-        tag: 'metrics',
         access: 'user',
         answers: { 400: { description: 'Only POST is supported.' } },
       },

@@ -14,7 +14,6 @@ export function addHistoryRoute(endpoints: Endpoints, parts: ApiParts): void {
       path: '/history',
       summary: 'Show requests, latencies, instances, memory and CPU over time',
       description: 'Without `token` and `service-id`: the sum of all services.',
-      tag: 'services',
       access: 'user',
       query: {
         token: text('A token, with all its versions. Several tokens, separated by commas, give their sum.'),

@@ -21,7 +21,6 @@ export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: "Show this router's metrics",
       description:
         'JSON; Prometheus text, of all workers of its node, with `format=prometheus`, or when `accept` asks for it. With `public-metrics`, it needs no login.',
-      tag: 'metrics',
       access: 'user',
       query: {
         'exclude-services': flag('Only what belongs to no service.'),

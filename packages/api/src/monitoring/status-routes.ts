@@ -31,7 +31,6 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Show what runs, as `waiter status` does',
       description:
         'Without `owner` and `name`: those that the caller may change. Those that need attention come first.',
-      tag: 'services',
       access: 'user',
       query: {
         owner: text('Only those of this user; `*`: of all users.'),
@@ -71,7 +70,6 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/explain',
       summary: 'Show scaling decisions, starts, stops and cold starts',
       description: '`output` is empty, and no route is named, unless the caller may inspect the service.',
-      tag: 'services',
       access: 'user',
       query: { name: text('A token or a service id.') },
       answers: { 200: { description: 'Lists have their newest entry first.', json: explanationSchema } },

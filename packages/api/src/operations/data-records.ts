@@ -1,4 +1,5 @@
 import type { DataMove } from '@waiter/applications'
+import { attempt } from '@waiter/base'
 import { type DataRecord, dataKeyOf, type PrivateIdentity, parseDataRecord, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version, Write } from '@waiter/store/port'
 
@@ -17,11 +18,7 @@ export async function listDataRecords(store: KeyValueStore): Promise<readonly St
 
 /** Returns the record in a text, or none if it is damaged. A damaged record must not prevent a restore. */
 export function parseIntact(text: string): readonly DataRecord[] {
-  try {
-    return [parseDataRecord(text)]
-  } catch {
-    return []
-  }
+  return attempt(() => [parseDataRecord(text)]) ?? []
 }
 
 /** Reads the record of a token's directory, if that directory may contain data. */

@@ -1,5 +1,5 @@
 // Another owner may have taken a token's host names since a snapshot. Restoring that token must not take them back.
-import { WaiterError } from '@waiter/base'
+import { attempt, WaiterError } from '@waiter/base'
 import { HostClaims, hostEntriesOf, hostKey, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store/port'
 
@@ -34,12 +34,8 @@ export async function requireFreeNames(
 
 /** A damaged record counts as none, because it must not prevent the restore that repairs it. */
 export function parseLiveToken(value: string | undefined): TokenRecord | undefined {
-  try {
-    const record: TokenRecord = JSON.parse(value ?? '')
-    return record.deleted === true ? undefined : record
-  } catch {
-    return undefined
-  }
+  const record = attempt((): TokenRecord | null => JSON.parse(value ?? '')) ?? undefined
+  return record?.deleted === true ? undefined : record
 }
 
 function listNames(token: string, record: TokenRecord | undefined): readonly string[] {

@@ -5,7 +5,7 @@ import type { JsonObject } from '@waiter/services'
 import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { tokenFailure } from '../writers/token-refusals.ts'
 import { releasesOf } from './release-access.ts'
 import { sendArchive } from './send-archive.ts'
 
@@ -50,7 +50,6 @@ export function addPlatformReleaseRoutes(endpoints: Endpoints, parts: ApiParts):
       path: '/release-check',
       summary: "Check before an upload whether a token's platform can run a release",
       description: '`description` is the token to be written, and `build` says whether the release needs a build.',
-      tag: 'deployments',
       access: 'user',
       body: z.strictObject({
         description: z.looseObject({}, { error: 'description must be the token that will name the release.' }),

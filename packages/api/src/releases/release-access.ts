@@ -13,7 +13,7 @@ import {
   tagsOf,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { tokenFailure } from '../writers/token-refusals.ts'
 
 /** How many releases one call asks for. Each costs the control process a read of the store. */
 const IDS_PER_CALL = 100

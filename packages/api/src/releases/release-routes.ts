@@ -12,7 +12,7 @@ import { z } from 'zod'
 import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted } from '../writers/token-refusals.ts'
 import { addPlatformReleaseRoutes } from './platform-release-routes.ts'
 import { receiveArchive } from './receive-archive.ts'
 import { ownerForUpload, releasesOf, requireOwnRelease } from './release-access.ts'
@@ -30,7 +30,6 @@ const STORED = { description: 'A majority of the voters have it on disk.', json:
 export function addReleaseRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const common = {
     path: '/releases/:id',
-    tag: 'deployments',
     access: 'change-token',
     query: { token: text('The token that will name the release. It need not exist yet.') },
   } as const
@@ -116,9 +115,7 @@ function readId(call: ApiCall): ReleaseId {
 
 function readTokenName({ options }: ApiParts, queryToken: string | undefined): string {
   if (!queryToken) throw badRequest('The query parameter token must name the token that the release is for')
-  const name = chooseTokenNameForPost({}, { queryToken, config: options.services })
-  if (!name.ok) throw tokenFailure(name.error)
-  return name.value
+  return accepted(chooseTokenNameForPost({}, { queryToken, config: options.services }))
 }
 
 function readBuild(json: string): BuildFacts {

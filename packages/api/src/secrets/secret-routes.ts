@@ -42,7 +42,6 @@ const changedSchema = z.strictObject({
 export function addSecretRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const common = {
     path: '/token-secrets',
-    tag: 'tokens',
     access: 'change-token',
     query: { token: text('The token.') },
   } as const

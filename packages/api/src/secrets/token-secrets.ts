@@ -4,15 +4,20 @@ import { quoteWord, WaiterError } from '@waiter/base'
 import {
   explainExposure,
   findSecretsProblems,
-  mayChangeToken,
-  refuseOtherWriter,
   type SecretsRecord,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
 import type { Version, Write } from '@waiter/store/port'
 import type { ApiParts } from '../api-context.ts'
-import { tokenBusy, tokenFailure } from '../writers/token-service.ts'
+import {
+  accepted,
+  requireLive,
+  requireMayChange,
+  requireNoOtherWriter,
+  tokenRefusal,
+} from '../writers/token-refusals.ts'
+import { tokenBusy } from '../writers/token-service.ts'
 
 /** Writes of one token's secrets rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
@@ -69,7 +74,8 @@ export class TokenSecrets {
     const missing = [...new Set(names)].filter(name => !secrets.some(secret => secret.name === name))
     if (record !== undefined && missing.length === 0) return { ...record, secrets }
     const flag = stored === undefined ? ' --create' : ''
-    throw this.#refusal(
+    throw tokenRefusal(
+      this.#token,
       400,
       `The build needs secrets that ${token} does not have: ${missing.join(', ')}. Set each with: waiter secrets set ${quoteWord(token)} ${missing[0]}${flag}`,
     )
@@ -83,9 +89,9 @@ export class TokenSecrets {
     for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
       const stored = await this.#read({ isChange: true })
       const ref = { token: this.#token, id: stored.live['secrets-id'] ?? randomBytes(ID_BYTES).toString('hex') }
-      const changed = changeSecrets({ ...change, ref, stored: stored.record, sealer, user, nowMs: Date.now() })
-      if (!changed.ok) throw tokenFailure(changed.error)
-      const { record, ...names } = changed.value
+      const { record, ...names } = accepted(
+        changeSecrets({ ...change, ref, stored: stored.record, sealer, user, nowMs: Date.now() }),
+      )
       if (record !== undefined) this.#requireNoExposure(stored.live, record, names.unset)
       if (record === undefined || (await this.#write(stored, record, user))) return names
     }
@@ -97,7 +103,7 @@ export class TokenSecrets {
     const after = { record, secrets: secrets.map(({ name }) => name) }
     const before = { record, secrets: [...after.secrets, ...removed] }
     const message = explainExposure(this.#token, { before, after }, this.#parts.options.services)
-    if (message !== undefined) throw this.#refusal(409, message)
+    if (message !== undefined) throw tokenRefusal(this.#token, 409, message)
   }
 
   /** @returns false after a conflict */
@@ -136,9 +142,10 @@ export class TokenSecrets {
   async #requireFirstSecretPossible(live: TokenRecord): Promise<void> {
     const { store, services } = this.#parts.options
     const problems = findSecretsProblems(live, services)
-    if (problems.length > 0) throw this.#refusal(400, problems.join('\n'))
+    if (problems.length > 0) throw tokenRefusal(this.#token, 400, problems.join('\n'))
     if ((await store.describeShared?.()) !== undefined)
-      throw this.#refusal(
+      throw tokenRefusal(
+        this.#token,
         409,
         'Secrets are not available while tokens are kept in Redis, because the other clusters that read the token would not have them. Use env instead.',
       )
@@ -149,20 +156,11 @@ export class TokenSecrets {
     const { tokenService, options } = this.#parts
     // Read the secrets first. If the token is deleted in between, the write of its secrets then conflicts.
     const entry = await options.store.get(STORE_PREFIXES.secrets + token)
-    const { record: live, version: tokenVersion } = await tokenService.read(token)
-    if (live === undefined || live.deleted === true) throw this.#refusal(404, `Couldn't find token ${token}`)
-    const otherWriter = isChange ? refuseOtherWriter(token, live) : undefined
-    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
-    if (!mayChangeToken(this.#requester, live, options.entitlements))
-      throw this.#refusal(
-        403,
-        `${token} is owned by ${live.owner}; its owner, its editor and administrators may list and change its secrets`,
-      )
+    const { record: found, version: tokenVersion } = await tokenService.read(token)
+    const live = requireLive(token, found)
+    if (isChange) requireNoOtherWriter(token, live)
+    requireMayChange({ token, requester: this.#requester }, live, options.entitlements, 'list and change its secrets')
     const record = entry && (JSON.parse(entry.value) as SecretsRecord)
     return { live, tokenVersion, record, recordVersion: entry?.version ?? 0 }
-  }
-
-  #refusal(status: number, message: string): WaiterError {
-    return tokenFailure({ status, message, details: { token: this.#token } })
   }
 }

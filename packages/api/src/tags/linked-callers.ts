@@ -1,7 +1,7 @@
 import { isPermitted, listed, refuseCallee, roleTowardsToken } from '@waiter/services'
 import type { ApiCall, ApiParts } from '../api-context.ts'
 import { flag } from '../contract/query.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { tokenFailure } from '../writers/token-refusals.ts'
 
 export const BREAK_LINKS: ReturnType<typeof flag> = flag('Also if the `links` of other tokens name it.')
 

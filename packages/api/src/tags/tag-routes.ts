@@ -7,7 +7,7 @@ import { nameDeployment } from '../deployments/queue-routes.ts'
 import { StoredQueue } from '../deployments/stored-queue.ts'
 import { tagSetSchema, tagsSchema, warningsSchema } from '../schemas/tags.ts'
 import { withKeys } from '../schemas/token-keys.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted } from '../writers/token-refusals.ts'
 import { BREAK_LINKS, requireUnlinked } from './linked-callers.ts'
 
 const NAME_CHARS_MAX = 64
@@ -17,15 +17,13 @@ const EXPIRY = `expires-after-hours must be null, or a whole number from 1 to ${
 /** Registers the endpoints for the tags of versions. Their code is loaded on first use. */
 export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const open = async (call: ApiCall, token = '') => {
-    const name = checkTokenName(token, parts.options.services)
-    if (!name.ok) throw tokenFailure(name.error)
+    accepted(checkTokenName(token, parts.options.services))
     const { TokenTags } = await import('./token-tags.ts')
     return new TokenTags(call, parts, token)
   }
   const ofToken = { token: text('The token.') }
   const common = {
     path: '/token-tags',
-    tag: 'tokens',
     access: 'change-token',
     query: { ...ofToken, tag: text('The tag.') },
   } as const

@@ -3,23 +3,19 @@ import { quoteWord, type WaiterError } from '@waiter/base'
 import {
   endTag,
   findReplaced,
-  findUnmetCondition,
   isSingleInstance,
   type JsonObject,
   listReplaced,
-  mayChangeToken,
   type PreviousToken,
   parseTokenBody,
   planPromotion,
   refuseAllTags,
   refuseMigration,
-  refuseOtherWriter,
   resolveVersion,
   setTag,
   type TagWish,
   type TokenRecord,
   tagsOf,
-  tokenEtag,
 } from '@waiter/services'
 import { warnOfCallers } from '@waiter/services/use'
 import type { TagEntry } from '@waiter/status'
@@ -29,7 +25,15 @@ import { presentOf, warnOfTagsOf } from '../deployments/tag-warnings.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { allowStepAgain, readStepRun } from '../status/release-steps.ts'
 import { requireKnownKeys } from '../version-gate.ts'
-import { type Companion, checkCronTimes, tokenFailure } from '../writers/token-service.ts'
+import {
+  accepted,
+  requireLive,
+  requireMatch,
+  requireMayChange,
+  requireNoOtherWriter,
+  tokenRefusal,
+} from '../writers/token-refusals.ts'
+import { type Companion, checkCronTimes } from '../writers/token-service.ts'
 import { Addresses } from './addresses.ts'
 import { readUse } from './read-use.ts'
 
@@ -69,22 +73,19 @@ export class TokenTags {
     const trial = description && (await this.#checkTrial(description, read))
     const isNew = !tagsOf(read).some(({ name }) => name === wish.name)
     const refusal = isNew && refuseAllTags(presentOf(parts, token, await this.#withStore(read)))
-    if (refusal) throw this.#refusal(409, `The tag ${wish.name} would not answer beside another version. ${refusal}`)
+    if (refusal)
+      throw tokenRefusal(token, 409, `The tag ${wish.name} would not answer beside another version. ${refusal}`)
     const findHostHolder = (host: string): string | undefined => parts.tokens.listHolders(host)[0]
     const { record, warnings } = await this.#change(wish.name, turn, live => {
-      const ifMatch = this.#call.req.header('if-match')
-      const unmet = findUnmetCondition({ ifMatch }, { token, etag: tokenEtag(live), isPresent: true })
-      if (unmet !== undefined) throw tokenFailure(unmet)
+      requireMatch(token, live, this.#call.req.header('if-match'))
       // The trial was checked for the owner that the token had then.
       if (this.#requireWriter(live).owner !== (trial?.owner ?? live.owner))
-        throw this.#refusal(409, 'A trial cannot have another owner than its token')
+        throw tokenRefusal(token, 409, 'A trial cannot have another owner than its token')
       const input = { ...presentOf(parts, token, live), user: userOf(this.#call), nowMs: Date.now(), findHostHolder }
-      const tagged = setTag({ ...wish, trial }, input)
-      if (!tagged.ok) throw tokenFailure(tagged.error)
-      const migration =
-        trial && wish.runsReleaseStep && refuseMigration(trial, { ...input, record: tagged.value }, live)
-      if (migration) throw this.#refusal(409, migration)
-      return tagged.value
+      const tagged = accepted(setTag({ ...wish, trial }, input))
+      const migration = trial && wish.runsReleaseStep && refuseMigration(trial, { ...input, record: tagged }, live)
+      if (migration) throw tokenRefusal(token, 409, migration)
+      return tagged
     })
     // A failed release step runs again, because the user may have repaired the database since.
     if (trial && wish.runsReleaseStep && (await readStepRun(parts, token, trial))?.state === 'failed')
@@ -145,18 +146,17 @@ export class TokenTags {
     const [parts, token, { requester }] = [this.#parts, this.#token, this.#call.env]
     await requireKnownKeys(parts, token, body)
     await requireUsableRelease(parts, { requester, token }, body)
-    const decided = await this.#decide(body, true)
-    if (!decided.ok) throw tokenFailure(decided.error)
+    const decided = accepted(await this.#decide(body, true))
     // A promotion sends the trial as a write, together with the keys that the token keeps.
-    for (const sent of [body, planPromotion(decided.value.record, live)]) {
+    for (const sent of [body, planPromotion(decided.record, live)]) {
       const parsed = parseTokenBody(JSON.stringify(sent))
-      if (!parsed.ok) throw this.#refusal(400, `The trial is too large for a token. ${parsed.error.details['reason']}`)
+      if (!parsed.ok)
+        throw tokenRefusal(token, 400, `The trial is too large for a token. ${parsed.error.details['reason']}`)
     }
     await checkCronTimes({ token, body, nowMs: Date.now() })
     const { services: config, entitlements } = parts.options
-    const resolved = resolveVersion(decided.value.record, { token, requester, config, entitlements })
-    if (!resolved.ok) throw tokenFailure(resolved.error)
-    return decided.value.record
+    accepted(resolveVersion(decided.record, { token, requester, config, entitlements }))
+    return decided.record
   }
 
   #decide(body: JsonObject, isTrial = false) {
@@ -172,25 +172,22 @@ export class TokenTags {
   }
 
   async #read(): Promise<TokenRecord> {
-    const record = await this.#parts.tokenService.readLive(this.#token)
-    if (record === undefined) throw this.#refusal(404, `Couldn't find token ${this.#token}`)
-    return record
+    return requireLive(this.#token, await this.#parts.tokenService.readLive(this.#token))
   }
 
   #requireWriter(record: TokenRecord): TokenRecord {
-    const otherWriter = refuseOtherWriter(this.#token, record)
-    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
-    if (mayChangeToken(this.#call.env.requester, record, this.#parts.options.entitlements)) return record
-    const who = 'its owner, its editor and administrators may do this'
-    throw this.#refusal(403, `${this.#token} is owned by ${record.owner}; ${who}`)
+    const token = this.#token
+    requireNoOtherWriter(token, record)
+    requireMayChange({ token, requester: this.#call.env.requester }, record, this.#parts.options.entitlements)
+    return record
   }
 
   #noSuchTag(name: string): WaiterError {
     const token = this.#token
-    return this.#refusal(404, `${token} has no tag ${JSON.stringify(name)}. See: waiter tag list ${quoteWord(token)}`)
-  }
-
-  #refusal(status: number, message: string): WaiterError {
-    return tokenFailure({ status, message, details: { token: this.#token } })
+    return tokenRefusal(
+      token,
+      404,
+      `${token} has no tag ${JSON.stringify(name)}. See: waiter tag list ${quoteWord(token)}`,
+    )
   }
 }

@@ -86,7 +86,6 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/tasks',
       summary: 'List the running builds and tasks that you have started, or that run as you',
       description: 'An administrator gets those of all users.',
-      tag: 'tasks',
       access: 'user',
       answers: {
         200: {
@@ -105,7 +104,6 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'delete',
       path: '/tasks',
       summary: 'Stop a build or task that you can list',
-      tag: 'tasks',
       access: 'user',
       query: { id: text('The `id` from `GET /tasks`. Required.') },
       answers: { 200: { description: 'It has begun to stop.', json: runningSchema } },
@@ -122,7 +120,6 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/tasks',
       summary: 'Get the id for a task: a command that runs with the code, variables and secrets of a token',
       description: `For the token of a Kubernetes object, each call needs the header \`${TASK_KEY_HEADER}\`, and rights in Kubernetes replace those in Waiter.`,
-      tag: 'tasks',
       access: 'change-token',
       body: placeRequest,
       answers: { 200: { description: 'Nothing runs yet.', json: z.strictObject({ id: z.string() }) } },
@@ -137,7 +134,6 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'put',
       path: '/tasks/:id',
       summary: 'Start a task, unless it has started before',
-      tag: 'tasks',
       access: 'change-token',
       body: startRequest,
       answers: {
@@ -156,7 +152,6 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Read the output and the state of your task',
       description:
         'Unless the task is detached, the output before `from` is discarded, and the task is stopped after a minute without a call.',
-      tag: 'tasks',
       access: 'user',
       isChange: true,
       query: {
@@ -173,7 +168,6 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/tasks/:id/input',
       summary: 'Send input, a signal or the size of the terminal to your task',
-      tag: 'tasks',
       access: 'user',
       body: inputRequest,
       answers: {

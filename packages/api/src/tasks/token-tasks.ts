@@ -20,7 +20,7 @@ import {
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 import { TokenInspector } from '../status/token-inspector.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted, requireLive, tokenFailure } from '../writers/token-refusals.ts'
 
 const LOGGED_CHARS_MAX = 1_000
 
@@ -113,17 +113,14 @@ export class TokenTasks {
     const { services: config, entitlements } = this.#parts.options
     const context = { token, requester: this.#requester, config, entitlements }
     const inspector = new TokenInspector(this.#parts)
-    const record = await this.#parts.tokenService.readLive(token)
-    if (record === undefined)
-      throw tokenFailure({ status: 404, message: `Couldn't find token ${token}`, details: { token } })
+    const record = requireLive(token, await this.#parts.tokenService.readLive(token))
     const object = objectOfToken(token, record)
     const refusal = object !== undefined && id === this.#objectTaskId ? undefined : refuseRun(record, context)
     if (refusal !== undefined) throw tokenFailure(refusal)
     if (object === undefined && isObjectTask(id))
       throw badRequest(`No object manages ${token}, so its commands take no key.`)
     const wanted = latest ? record : (await inspector.inspect(token, record, this.#requester)).standing.chosen.record
-    const plan = planRun(record, wanted, context)
-    if (!plan.ok) throw tokenFailure(plan.error)
-    return { ...plan.value, object }
+    const plan = accepted(planRun(record, wanted, context))
+    return { ...plan, object }
   }
 }

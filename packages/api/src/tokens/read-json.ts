@@ -1,7 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
 import { type JsonLimits, type JsonObject, parseTokenBody } from '@waiter/services'
 import { decodeBody } from '../contract/decode-body.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted, tokenFailure } from '../writers/token-refusals.ts'
 
 /** The maximum number of UTF-8 bytes per character. */
 const BYTES_PER_CHARACTER_MAX = 4
@@ -13,7 +13,5 @@ const BYTES_PER_CHARACTER_MAX = 4
  */
 export async function readJsonObject(exchange: Exchange, limits: JsonLimits): Promise<JsonObject> {
   const bytes = await exchange.readBody(limits.charsMax * BYTES_PER_CHARACTER_MAX)
-  const body = parseTokenBody(decodeBody(bytes, tokenFailure), limits)
-  if (!body.ok) throw tokenFailure(body.error)
-  return body.value
+  return accepted(parseTokenBody(decodeBody(bytes, tokenFailure), limits))
 }

@@ -24,7 +24,6 @@ export function addTokenDemandRoute(endpoints: Endpoints, parts: ApiParts): void
       method: 'get',
       path: '/token-demand',
       summary: "Count a token's requests per interval over the last day",
-      tag: 'tokens',
       access: 'user',
       query: {
         token: text('The token; required.'),

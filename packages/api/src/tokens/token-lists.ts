@@ -19,7 +19,7 @@ import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, include, integer, text } from '../contract/query.ts'
 import { ITEMS_PER_SLICE, sendJsonList } from '../send-json-list.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted } from '../writers/token-refusals.ts'
 import { JsonStream } from './json-stream.ts'
 import { readJsonObject } from './read-json.ts'
 
@@ -42,7 +42,6 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       method: 'get',
       path: '/tokens',
       summary: 'List tokens, or watch their changes',
-      tag: 'tokens',
       access: 'user',
       query: {
         include: include('include', ['metadata', 'deleted', 'cluster', 'service-id']),
@@ -55,10 +54,9 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       answers: { 200: { description: 'The tokens.', json: z.array(entrySchema) } },
     },
     call => {
-      const query = parseTokenListingQuery(queryOf(call))
-      if (!query.ok) throw tokenFailure(query.error)
-      if (query.value.isWatch) return watch(call, query.value, watchers, parts)
-      return listTokens(call, parts, query.value, contextOf(call))
+      const query = accepted(parseTokenListingQuery(queryOf(call)))
+      if (query.isWatch) return watch(call, query, watchers, parts)
+      return listTokens(call, parts, query, contextOf(call))
     },
   )
 
@@ -67,7 +65,6 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       method: 'get',
       path: '/tokens/owners',
       summary: 'List the owners of tokens',
-      tag: 'tokens',
       access: 'user',
       answers: { 200: { description: 'Keys by owner.', json: z.record(z.string(), z.string()) } },
     },
@@ -83,7 +80,6 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       method: 'post',
       path: '/tokens/reindex',
       summary: 'Have this router read all tokens anew',
-      tag: 'tokens',
       access: 'user',
       answers: {
         200: { description: 'Done.', json: z.strictObject({ message: z.string(), tokens: z.int() }) },
@@ -104,7 +100,6 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       method: 'post',
       path: '/tokens/refresh',
       summary: 'Have this router read a token anew',
-      tag: 'tokens',
       access: 'administrator',
       body: z.looseObject({}),
       answers: { 200: { description: 'Done.', json: done } },
@@ -124,7 +119,6 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       method: 'get',
       path: '/token-history',
       summary: 'List former versions, newest first, and their withdrawals',
-      tag: 'tokens',
       access: 'user',
       query: { token: text('The token; required.'), length: integer('length', 'Versions at most.') },
       answers: { 200: { description: 'The newest first.', json: z.array(z.looseObject({})) } },
@@ -164,7 +158,6 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       method: 'post',
       path: '/reference/notify',
       summary: 'Tell watchers that a reference changed',
-      tag: 'tokens',
       access: 'administrator',
       body: z.looseObject({}),
       answers: { 200: { description: 'Done.', json: done } },

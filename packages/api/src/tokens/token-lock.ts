@@ -1,9 +1,10 @@
-import { quoteWord, updateRecord, WaiterError } from '@waiter/base'
+import { quoteWord, updateRecord } from '@waiter/base'
 import { type LockRecord, releaseLock, STORE_PREFIXES } from '@waiter/services'
 import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
+import { tokenRefusal } from '../writers/token-refusals.ts'
 
 /** Registers `/token-unlock`. */
 export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void {
@@ -13,7 +14,6 @@ export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void 
       path: '/token-unlock',
       summary: 'Confirm that the instance of a `single-instance` token on an unreachable host has ended',
       description: 'The token may then start on another host. If the instance still runs, there are two.',
-      tag: 'tokens',
       access: 'administrator',
       query: { token: text('The token.') },
       answers: {
@@ -34,20 +34,24 @@ export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void 
           const record: LockRecord | undefined = stored && JSON.parse(stored)
           hosts = record?.['awaited-hosts'] ?? []
           if (record === undefined || hosts.length === 0)
-            throw refusal(token, `${token} does not wait for an unreachable host, so there is nothing to unlock`)
+            throw tokenRefusal(
+              token,
+              409,
+              `${token} does not wait for an unreachable host, so there is nothing to unlock`,
+            )
           return JSON.stringify(releaseLock(record))
         },
         // A second attempt could give up a host that the administrator has not checked.
         attemptsMax: 1,
         busy: () =>
-          refusal(token, `The hosts that ${token} waits for have just changed. See: waiter status ${quoteWord(token)}`),
+          tokenRefusal(
+            token,
+            409,
+            `The hosts that ${token} waits for have just changed. See: waiter status ${quoteWord(token)}`,
+          ),
       })
       log.warn({ token, hosts, user: call.env.requester }, 'an administrator unlocked a token')
       return call.json({ token, hosts: [...hosts] })
     },
   )
-}
-
-function refusal(token: string, message: string): WaiterError {
-  return new WaiterError(message, { code: 'WTR_TOKEN_REFUSED', status: 409, details: { token } })
 }

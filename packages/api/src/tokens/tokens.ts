@@ -28,7 +28,7 @@ import { withKeys } from '../schemas/token-keys.ts'
 import { BREAK_LINKS, requireUnlinked } from '../tags/linked-callers.ts'
 import { clusterUrlHeader } from '../token-url.ts'
 import { requireKnownKeys } from '../version-gate.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { accepted, tokenFailure } from '../writers/token-refusals.ts'
 import { warnOfRefusal } from './platform-refusal.ts'
 import { readJsonObject } from './read-json.ts'
 import { listWakeWarnings } from './wake-warnings.ts'
@@ -59,12 +59,11 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
   }
   const requireName = async (call: ApiCall): Promise<string> => {
     const sources = await withHostToken(call)
-    const name = chooseTokenNameForRead(sources)
-    if (!name.ok) throw tokenFailure(name.error)
-    if (sources.queryToken || sources.headerToken) return name.value
+    const name = accepted(chooseTokenNameForRead(sources))
+    if (sources.queryToken || sources.headerToken) return name
     // No live token has this host name, but a deleted one may.
     const find = (token: string): string | undefined => parts.tokens.find(token) && token
-    return findHostToken(withoutPort(call.env.exchange.head.authority), { find }) ?? name.value
+    return findHostToken(withoutPort(call.env.exchange.head.authority), { find }) ?? name
   }
 
   endpoints.route(
@@ -72,7 +71,6 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/token',
       summary: 'Show a token; the header `etag` is its version',
-      tag: 'tokens',
       access: 'user',
       query: { token: tokenName, include: include('include', ['metadata', 'deleted']) },
       answers: {
@@ -94,13 +92,13 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const include = includesOf(call)
       const { record } = await tokenService.read(name)
       const wanted = { metadata: include.has('metadata'), deleted: include.has('deleted') }
-      const found = readToken(name, record, wanted, {
-        entitlements: options.entitlements,
-        requester,
-        isPage: foreignPages.isPageOfToken(exchange),
-      })
-      if (!found.ok) throw tokenFailure(found.error)
-      const { body, etag } = found.value
+      const { body, etag } = accepted(
+        readToken(name, record, wanted, {
+          entitlements: options.entitlements,
+          requester,
+          isPage: foreignPages.isPageOfToken(exchange),
+        }),
+      )
       const { ifMatch, ifNoneMatch } = conditionsOf(call)
       const unmet = findUnmetCondition({ ifMatch }, { token: name, etag, isPresent: true })
       if (unmet !== undefined) throw tokenFailure(unmet)
@@ -121,7 +119,6 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/token',
       summary: 'Create a token, or replace its whole description',
-      tag: 'tokens',
       access: 'change-token',
       query: {
         token: tokenName,
@@ -144,17 +141,16 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const updateMode = call.req.query('update-mode')
       const limits = updateMode === 'admin' ? ADMIN_TOKEN_BODY_LIMITS : TOKEN_BODY_LIMITS
       const body = await readJsonObject(call.env.exchange, limits)
-      const token = chooseTokenNameForPost(body, await withHostToken(call))
-      if (!token.ok) throw tokenFailure(token.error)
-      await requireKnownKeys(parts, token.value, body)
-      await requireUsableRelease(parts, { requester: call.env.requester, token: token.value }, body)
-      await requireSameDataUser(call, parts, token.value, body)
-      const before = parts.tokens.find(token.value)?.record
+      const token = accepted(chooseTokenNameForPost(body, await withHostToken(call)))
+      await requireKnownKeys(parts, token, body)
+      await requireUsableRelease(parts, { requester: call.env.requester, token }, body)
+      await requireSameDataUser(call, parts, token, body)
+      const before = parts.tokens.find(token)?.record
       const id = call.req.query('deployment')
-      const queue = new StoredQueue(options.store, token.value)
+      const queue = new StoredQueue(options.store, token)
       const deployment = id === undefined ? undefined : queue.asDeployment(nameDeployment(call, id))
       const input = {
-        token: token.value,
+        token,
         body,
         updateMode,
         ...conditionsOf(call),
@@ -162,30 +158,23 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
         requester: call.env.requester,
         nowMs: Date.now(),
       }
-      const newToken = guardNewToken(call, parts, token.value, body)
+      const newToken = guardNewToken(call, parts, token, body)
       const confirm = async (stored?: TokenRecord, next?: TokenRecord): Promise<void> => {
         // An administrator's write copies a token from elsewhere.
-        if (updateMode === undefined) await requireUnusedTags(parts, token.value, stored, next)
+        if (updateMode === undefined) await requireUnusedTags(parts, token, stored, next)
         await newToken.prepare()
       }
       const decision = await tokenService.post(input, confirm, deployment)
       const former = await newToken.notice()
-      const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
-      const refusals = await warnOfRefusal(parts, token.value, decision.record)
+      const notices = await noticeKeptData(call, parts, token, { before, after: decision.record })
+      const refusals = await warnOfRefusal(parts, token, decision.record)
       const stale = deployment === undefined ? await warnOfStaleBuild(parts, before, decision.record) : []
-      const ofTags = decision.kind === 'updated' ? warnOfTagsOf(parts, token.value, before, decision.record) : []
-      const warnings = [
-        ...refusals,
-        ...former,
-        ...notices,
-        ...stale,
-        ...ofTags,
-        ...listWakeWarnings(parts, token.value),
-      ]
+      const ofTags = decision.kind === 'updated' ? warnOfTagsOf(parts, token, before, decision.record) : []
+      const warnings = [...refusals, ...former, ...notices, ...stale, ...ofTags, ...listWakeWarnings(parts, token)]
       return call.json(withWarnings(decision.body, warnings), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,
-        ...clusterUrlHeader(parts, token.value, decision.record),
+        ...clusterUrlHeader(parts, token, decision.record),
       })
     },
   )
@@ -195,7 +184,6 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'delete',
       path: '/token',
       summary: 'Delete a token, but keep its history',
-      tag: 'tokens',
       access: 'hand-over',
       query: {
         token: tokenName,

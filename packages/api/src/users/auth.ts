@@ -21,7 +21,6 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/waiter-auth',
       summary: 'Who am I? Also sets the login cookie',
-      tag: 'authentication',
       access: 'user',
       answers: { 200: { description: 'The user name.', media: ['text/plain'] } },
     },
@@ -38,7 +37,6 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/.well-known/auth/expires-at',
       summary: 'When the cookie expires',
-      tag: 'authentication',
       access: 'public',
       answers: {
         200: {
@@ -61,7 +59,6 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/.well-known/auth/keep-alive',
       summary: 'Renew the cookie if it expires soon',
-      tag: 'authentication',
       access: 'public',
       query: {
         offset: text('Seconds that it must last.'),
@@ -77,7 +74,6 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/.well-known/oidc/v1/openid-enabled',
       summary: 'Does the token log people in by OpenID Connect?',
-      tag: 'authentication',
       access: 'public',
       answers: {
         200: { description: 'It does.', json: openIdSchema },
@@ -93,7 +89,6 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/oidc/v1/callback',
       summary: 'Where an OpenID provider sends people back',
-      tag: 'authentication',
       access: 'public',
       query: {
         code: text('What the provider gives a token for.'),

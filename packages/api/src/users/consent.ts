@@ -18,7 +18,6 @@ export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: `${INTERSTITIAL_PATH}/*`,
       summary: 'The page that waits for a service to start, then goes to the path behind',
-      tag: 'pages',
       access: 'user',
       answers: { 200: { description: 'The page.', media: ['text/html'] } },
     },
@@ -36,7 +35,6 @@ export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: `${CONSENT_PATH}/*`,
       summary: 'Asks whether the service of this host may run as you',
-      tag: 'pages',
       access: 'user',
       answers: { 200: { description: 'The page.', media: ['text/html'] } },
     },
@@ -66,7 +64,6 @@ export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: CONSENT_PATH,
       summary: 'What that page sends: a form with `mode` and `service-id`',
-      tag: 'pages',
       access: 'user',
       query: { path: text('The path of the application, if tokens share the host by path prefixes.') },
       answers: { 200: { description: 'The answer brings the cookie.', media: ['text/plain'] } },
@@ -79,7 +76,6 @@ export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/waiter-consent-cookie',
       summary: 'What you agreed to',
-      tag: 'pages',
       access: 'user',
       answers: {
         200: {

@@ -28,6 +28,7 @@ import {
 import type { NamespacesRecord } from '@waiter/services/objects'
 import { type KeyValueStore, type Outcome, VALUE_BYTES_MAX, type Version, type Write } from '@waiter/store/port'
 import { type GatePlan, planDeleteGates, planTagGates, planWriteGates, readNameGates } from './name-gate.ts'
+import { accepted, tokenFailure, tokenRefusal } from './token-refusals.ts'
 
 /** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
@@ -130,15 +131,14 @@ export class TokenService {
     const planGates: PlanGates = existing => planWriteGates(input.token, existing, input.body)
     const isCopy = input.updateMode === 'admin'
     return await this.#write({ name: input.token, planGates, confirm, companion, isCopy }, existing => {
-      const decision = this.#decidePost({ ...input, objectNamespaces }, existing)
-      if (!decision.ok) throw tokenFailure(decision.error)
-      const { kind, record } = decision.value
-      if (kind === 'no-op') return { result: decision.value, record, change: 'none' }
+      const decision = accepted(this.#decidePost({ ...input, objectNamespaces }, existing))
+      const { kind, record } = decision
+      if (kind === 'no-op') return { result: decision, record, change: 'none' }
       // Writes in admin mode (`update-mode=admin`) are used to copy other users' existing tokens, so the owner's quota
       // does not apply to them.
       const isBounded = !isCopy && record.deleted !== true
       const value = isBounded ? fitLiveToken(this.#fitOf(input.token, record)) : renderToken(record, VALUE_BYTES_MAX)
-      return { result: decision.value, record, change: { value } }
+      return { result: decision, record, change: { value } }
     })
   }
 
@@ -172,9 +172,7 @@ export class TokenService {
     const { services, entitlements } = this.#options
     const planGates: PlanGates = existing => planDeleteGates(input.token, existing, input.isHardDelete)
     return await this.#write({ name: input.token, planGates, confirm }, existing => {
-      const decision = decideTokenDelete({ ...input, existing, entitlements, config: services })
-      if (!decision.ok) throw tokenFailure(decision.error)
-      const { value: decided } = decision
+      const decided = accepted(decideTokenDelete({ ...input, existing, entitlements, config: services }))
       const value =
         decided.kind === 'soft-deleted' ? fitDeletedToken(this.#fitOf(input.token, decided.record)) : undefined
       return { result: decided, change: { value } }
@@ -195,7 +193,7 @@ export class TokenService {
     const planGates: PlanGates = existing => planTagGates(name, existing)
     return await this.#write({ name, planGates, confirm, companion }, existing => {
       if (existing === undefined || existing.deleted === true)
-        throw tokenFailure({ status: 404, message: `Couldn't find token ${name}`, details: { token: name } })
+        throw tokenRefusal(name, 404, `Couldn't find token ${name}`)
       const record = change(existing)
       if (record === undefined) return { result: existing, change: 'none' }
       return { result: record, record, change: { value: fitLiveToken(this.#fitOf(name, record)) } }
@@ -358,15 +356,6 @@ export function tokenBusy(name: string): WaiterError {
     code: 'WTR_TOKEN_BUSY',
     status: 503,
     retryable: true,
-  })
-}
-
-/** Converts a token rule's refusal to an error with its HTTP status. */
-export function tokenFailure(error: TokenError): WaiterError {
-  return new WaiterError(error.message, {
-    code: 'WTR_TOKEN_REFUSED',
-    status: error.status,
-    details: error.details,
   })
 }
 
