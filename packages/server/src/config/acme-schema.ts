@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { z } from 'zod'
-import { positive } from './schema-parts.ts'
+import { optionalText, positive } from './schema-parts.ts'
 
 const domain = z
   .string()
@@ -39,11 +39,7 @@ export const acme = z
       .refine(url => /^https:\/\/[^@#]+$/.test(url) && URL.canParse(url), 'an https URL without a password')
       .default('https://acme-v02.api.letsencrypt.org/directory')
       .describe('Directory URL of the authority.'),
-    'ca-file': z
-      .string()
-      .min(1)
-      .optional()
-      .describe('Certificates (PEM) to trust for HTTPS to the authority. Default: those that Node trusts.'),
+    'ca-file': optionalText('Certificates (PEM) to trust for HTTPS to the authority. Default: those that Node trusts.'),
     'external-account': z
       .strictObject({
         'key-id': z.string().min(1).max(1_024).describe('The key id from the authority.'),
@@ -55,12 +51,7 @@ export const acme = z
       })
       .optional()
       .describe('External account binding, for an authority that asks for it.'),
-    profile: z
-      .string()
-      .min(1)
-      .max(64)
-      .optional()
-      .describe('Certificate profile of the authority, such as `shortlived`.'),
+    profile: optionalText('Certificate profile of the authority, such as `shortlived`.', { charsMax: 64 }),
     'names-per-owner': positive(20, 'New host names that one owner may get in a week. Administrators have no limit.'),
     resolvers: z
       .array(z.string().refine(isResolver, 'an IP address with an optional port, such as 192.0.2.1:53'))

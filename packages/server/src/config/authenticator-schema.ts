@@ -2,7 +2,7 @@ import { hash } from 'node:crypto'
 import { z } from 'zod'
 import { apiKeys } from './api-keys-schema.ts'
 import { identityProvider } from './identity-provider-schema.ts'
-import { addresses, headerName, section, userName } from './schema-parts.ts'
+import { addresses, flag, headerName, integer, optionalFlag, section, userName } from './schema-parts.ts'
 
 export const authenticator = section(
   'How Waiter recognises users ([security.md](../operations/security.md#who-is-asking)).',
@@ -13,22 +13,14 @@ export const authenticator = section(
       .describe(
         'How Waiter recognises users: everybody is the same user, or by API keys, by a proxy in front, or by an identity provider.',
       ),
-    'public-metrics': z
-      .boolean()
-      .optional()
-      .describe('Whether `/metrics` can be read without a login. Default: only with `one-user`.'),
+    'public-metrics': optionalFlag('Whether `/metrics` can be read without a login. Default: only with `one-user`.'),
     'one-user': section('Everybody is the same user.', {
       'run-as-user': userName.optional().describe('This user. Default: the user who started Waiter.'),
-      'allow-other-accounts': z
-        .boolean()
-        .default(false)
-        .describe("Let this machine's other accounts manage Waiter, and so run commands."),
-      'allow-remote-access': z
-        .boolean()
-        .default(false)
-        .describe(
-          'Let other machines manage Waiter, at a public `host` or through a proxy. Anyone who reaches it can run commands.',
-        ),
+      'allow-other-accounts': flag(false, "Let this machine's other accounts manage Waiter, and so run commands."),
+      'allow-remote-access': flag(
+        false,
+        'Let other machines manage Waiter, at a public `host` or through a proxy. Anyone who reaches it can run commands.',
+      ),
     }),
     'api-keys': apiKeys,
     'trusted-header': section('A proxy in front of Waiter has authenticated the user and names the user in a header.', {
@@ -60,7 +52,7 @@ export const authenticator = section(
       ),
     jwt: identityProvider.optional(),
     cookie: section('The login cookie `x-waiter-auth`, for browsers.', {
-      'max-age-secs': z.int().min(1).max(31_536_000).default(86_400).describe('How long a login lasts.'),
+      'max-age-secs': integer({ min: 1, max: 31_536_000, default: 86_400 }, 'How long a login lasts.'),
       'same-site': z
         .enum(['lax', 'strict', 'none'])
         .default('lax')

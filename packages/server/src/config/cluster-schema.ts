@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { ms, section } from './schema-parts.ts'
+import { flag, integer, ms, optionalText, section } from './schema-parts.ts'
 
 const nodeAddress = z.string().regex(/^[A-Za-z0-9.:_-]{1,253}$/, 'an IP address or a name, without a port')
 
@@ -22,10 +22,10 @@ export const cluster = section('The cluster, and how its nodes reach each other.
       'Address or name of this host for nodes of other hosts (`--advertise`). With the default, other hosts ' +
         'cannot reach this one.',
     ),
-  'allow-public-address': z
-    .boolean()
-    .default(false)
-    .describe('Start although instances listen on a public address. Only a firewall then protects them.'),
+  'allow-public-address': flag(
+    false,
+    'Start although instances listen on a public address. Only a firewall then protects them.',
+  ),
   host: nodeAddress
     .optional()
     .describe(
@@ -43,15 +43,11 @@ export const cluster = section('The cluster, and how its nodes reach each other.
         'TCP, and the second port of a router process also uses UDP. 0 means any free ports. The default is ' +
         '9190 if other hosts can reach this one, and any free ports otherwise.',
     ),
-  'leader-silence-ms': z
-    .int()
-    .min(400)
-    .max(4_000)
-    .default(1_000)
-    .describe(
-      'A leader that hangs or is cut off is replaced after at least this time. Raise it on all control nodes if ' +
-        'busy hosts cause elections. A leader whose process has ended is replaced at once.',
-    ),
+  'leader-silence-ms': integer(
+    { min: 400, max: 4_000, default: 1_000 },
+    'A leader that hangs or is cut off is replaced after at least this time. Raise it on all control nodes if ' +
+      'busy hosts cause elections. A leader whose process has ended is replaced at once.',
+  ),
   'replace-voter-after-ms': ms(
     300_000,
     'A voting control node that is unreachable for this long loses its vote, and another control node ' +
@@ -63,12 +59,9 @@ export const cluster = section('The cluster, and how its nodes reach each other.
       'ca-file': z.string().min(1).describe('Certificate (PEM) of the authority that signs certificates of nodes.'),
       'cert-file': z.string().min(1).describe('Certificate (PEM) of this node.'),
       'key-file': z.string().min(1).describe('Key (PEM) of that certificate.'),
-      'server-name': z
-        .string()
-        .min(1)
-        .max(253)
-        .optional()
-        .describe('Name in the certificates of nodes, if it differs from their address.'),
+      'server-name': optionalText('Name in the certificates of nodes, if it differs from their address.', {
+        charsMax: 253,
+      }),
     })
     .optional()
     .describe('Mutual TLS with certificates for gRPC between nodes. Default: TLS with a key from the cluster secret.'),

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { section, userName } from './schema-parts.ts'
+import { optionalFlag, section, userName } from './schema-parts.ts'
 
 export const entitlementConfig = section('Permissions ([permissions.md](permissions.md#who-may-do-what)).', {
   kind: z
@@ -16,11 +16,8 @@ export const entitlementConfig = section('Permissions ([permissions.md](permissi
           'leave out the domain (`alice`). With the authenticator `one-user`, the one user is an administrator ' +
           'too. With `api-keys`, the user who started Waiter is an administrator too.',
       ),
-    'administrators-act-for-others': z
-      .boolean()
-      .optional()
-      .describe(
-        'Administrators may name other users as `owner` and `run-as-user` without `update-mode=admin`, also in `x-waiter-run-as-user`. By default `true` with `one-user`, otherwise `false`.',
-      ),
+    'administrators-act-for-others': optionalFlag(
+      'Administrators may name other users as `owner` and `run-as-user` without `update-mode=admin`, also in `x-waiter-run-as-user`. By default `true` with `one-user`, otherwise `false`.',
+    ),
   }),
 })

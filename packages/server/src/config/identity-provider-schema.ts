@@ -6,7 +6,7 @@ import {
   DEFAULT_SCOPES,
   DEFAULT_SUBJECT_PATTERN,
 } from './identity-provider-defaults.ts'
-import { positive } from './schema-parts.ts'
+import { flag, integer, optionalText, positive } from './schema-parts.ts'
 
 const MS_PER_DAY = 86_400_000
 
@@ -17,7 +17,6 @@ const endpoint = z
     const message = findEndpointProblem(text)
     if (message !== undefined) context.addIssue({ code: 'custom', message })
   })
-const flag = (fallback: boolean, meaning: string) => z.boolean().default(fallback).describe(meaning)
 const patterns = z.array(z.string().min(1).max(1_024)).max(64)
 
 /** The schema of an identity provider, whose JWTs Waiter accepts and at which users log in. */
@@ -58,14 +57,10 @@ export const identityProvider = z
       .max(64)
       .default('JWT')
       .describe('Accepted `typ` in the header of a web token. With `JWT` it may also be missing.'),
-    'subject-key': z
-      .string()
-      .min(1)
-      .max(64)
-      .optional()
-      .describe(
-        'The claim with the name of the user. Default: `sub`, or `email` if `sub` does not match `subject-regex`.',
-      ),
+    'subject-key': optionalText(
+      'The claim with the name of the user. Default: `sub`, or `email` if `sub` does not match `subject-regex`.',
+      { charsMax: 64 },
+    ),
     'allow-unverified-email?': flag(
       false,
       'Accept an `email` without `email_verified`. Use this only if users cannot choose their address at the provider.',
@@ -82,12 +77,10 @@ export const identityProvider = z
       MS_PER_DAY,
       'Bearer tokens that are valid for longer than this are refused. A `strict` login ends after this at the latest.',
     ),
-    'clock-skew-secs': z
-      .int()
-      .min(0)
-      .max(300)
-      .default(10)
-      .describe('Accepted difference between the clocks of the provider and of Waiter.'),
+    'clock-skew-secs': integer(
+      { min: 0, max: 300, default: 10 },
+      'Accepted difference between the clocks of the provider and of Waiter.',
+    ),
     'allow-bearer-auth-api?': flag(true, 'Accept web tokens (`authorization: Bearer`) for the API.'),
     'allow-bearer-auth-services?': flag(false, 'Accept web tokens for services.'),
     'attach-www-authenticate-on-missing-bearer-token?': flag(
@@ -115,38 +108,29 @@ export const identityProvider = z
         'Scopes that a login requests. If you keep the default, Waiter leaves out those that the discovery ' +
           'document does not list.',
       ),
-    'oidc-client-id': z
-      .string()
-      .min(1)
-      .max(256)
-      .optional()
-      .describe('Client id of Waiter at the provider. Default: each host name is a client id.'),
-    'oidc-client-secret': z
-      .string()
-      .min(1)
-      .max(1_024)
-      .optional()
-      .describe('The secret of the client, if the provider issued one.')
-      .meta({ secret: true }),
+    'oidc-client-id': optionalText('Client id of Waiter at the provider. Default: each host name is a client id.', {
+      charsMax: 256,
+    }),
+    'oidc-client-secret': optionalText('The secret of the client, if the provider issued one.', {
+      charsMax: 1_024,
+    }).meta({
+      secret: true,
+    }),
     'oidc-default-mode': z
       .enum(['relaxed', 'strict'])
       .default('relaxed')
       .describe(
         '`relaxed`: a login lasts for `cookie.max-age-secs`. `strict`: it ends with the web token of the provider.',
       ),
-    'oidc-strict-mode-cookie-age-offset-secs': z
-      .int()
-      .min(0)
-      .max(3_600)
-      .default(15)
-      .describe('With `strict` a login ends this long before the web token.'),
-    'oidc-challenge-max-age-secs': z.int().min(10).max(3_600).default(300).describe('How long a login may take.'),
-    'oidc-num-challenge-cookies-allowed-in-request': z
-      .int()
-      .min(1)
-      .max(100)
-      .default(20)
-      .describe('Logins that one browser may have in progress. Beyond that it gets no further login page.'),
+    'oidc-strict-mode-cookie-age-offset-secs': integer(
+      { min: 0, max: 3_600, default: 15 },
+      'With `strict` a login ends this long before the web token.',
+    ),
+    'oidc-challenge-max-age-secs': integer({ min: 10, max: 3_600, default: 300 }, 'How long a login may take.'),
+    'oidc-num-challenge-cookies-allowed-in-request': integer(
+      { min: 1, max: 100, default: 20 },
+      'Logins that one browser may have in progress. Beyond that it gets no further login page.',
+    ),
     'oidc-redirect-user-agent-products': z
       .array(z.string().min(1).max(64))
       .max(64)

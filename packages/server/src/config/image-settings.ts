@@ -1,5 +1,6 @@
 import { parseImageReference } from '@waiter/services/images'
 import { z } from 'zod'
+import { integer, positive } from './schema-parts.ts'
 
 const DAY_SECS = 86_400
 
@@ -14,15 +15,7 @@ export const imageSettings = {
     .max(1_000)
     .default([])
     .describe("The engine's own images that [every user may run](images.md#who-may-run-an-image)."),
-  'pull-timeout-secs': z.int().min(1).max(DAY_SECS).default(900).describe('The limit on the time of one pull.'),
-  'image-bytes-max': z
-    .int()
-    .min(1)
-    .default(20 * 2 ** 30)
-    .describe('The limit on the size of a pulled image.'),
-  'unused-image-secs': z
-    .int()
-    .min(1)
-    .default(3_600)
-    .describe('How long a pulled image stays after [its last use](images.md#clean-up).'),
+  'pull-timeout-secs': integer({ min: 1, max: DAY_SECS, default: 900 }, 'The limit on the time of one pull.'),
+  'image-bytes-max': positive(20 * 2 ** 30, 'The limit on the size of a pulled image.'),
+  'unused-image-secs': positive(3_600, 'How long a pulled image stays after [its last use](images.md#clean-up).'),
 }

@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs'
 import type { ApiKey, KeySource } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
+import { attempt } from '@waiter/base'
 import { VALUE_FILE_BYTES_MAX } from './file-limits.ts'
 import type { Settings } from './schema.ts'
 
@@ -57,9 +58,5 @@ export async function openKeyFiles(
 
 /** A pipe, or a file that was deleted after the start, has given its content to the launcher only. */
 function canBeReadAgain(path: string): boolean {
-  try {
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
+  return attempt(() => statSync(path).isFile()) ?? false
 }

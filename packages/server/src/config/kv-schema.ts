@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { optionalText } from './schema-parts.ts'
 
 export const SENTINELS_MAX = 16
 
@@ -9,7 +10,7 @@ const host = z
     'an IP address or a name, without a scheme or a port',
   )
 const port = z.int().min(1).max(65_535)
-const text = (meaning: string) => z.string().min(1).max(4_096).optional().describe(meaning)
+const text = (meaning: string) => optionalText(meaning, { charsMax: 4_096 })
 
 const sentinel = z
   .strictObject({

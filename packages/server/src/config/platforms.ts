@@ -1,12 +1,7 @@
 import type { ServicesConfig } from '@waiter/services'
 import { parseRouterService } from '@waiter/services/cluster-names'
 import type { PlatformSettings } from './scheduler-schema.ts'
-import type { Settings } from './schema.ts'
-
-interface Problem {
-  readonly key: readonly string[]
-  readonly message: string
-}
+import type { Settings, SettingsProblem } from './schema.ts'
 
 /** Returns the URL from which a platform's pods or tasks download releases, if it has one. */
 export function releaseUrlOf(platform: PlatformSettings): string | undefined {
@@ -38,11 +33,11 @@ function hasRouterService({ kind, kubernetes }: PlatformSettings): boolean {
 }
 
 /** Finds errors that involve several keys, which the schema cannot detect. */
-export function findPlatformProblems(settings: Settings): readonly Problem[] {
+export function findPlatformProblems(settings: Settings): readonly SettingsProblem[] {
   const config = settings['scheduler-config']
   const platforms = listPlatforms(settings)
   const names = platforms.map(([name]) => name)
-  const problems: Problem[] = []
+  const problems: SettingsProblem[] = []
   const report = (path: readonly string[], message: string): void => {
     problems.push({ key: ['scheduler-config', ...path], message })
   }

@@ -3,7 +3,7 @@ import { parseRouterService } from '@waiter/services/cluster-names'
 import { z } from 'zod'
 import { containers } from './containers-schema.ts'
 import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
-import { httpUrl, ms, positive, section } from './schema-parts.ts'
+import { flag, httpUrl, integer, ms, optionalFlag, optionalText, positive, section } from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */
 const portRange = z
@@ -18,23 +18,16 @@ const releaseUrl = httpUrl('http://waiter.example.com:9091')
   )
 
 const kubernetes = section('Instances as pods.', {
-  kubeconfig: z
-    .string()
-    .min(1)
-    .optional()
-    .describe(
-      'The kubeconfig file. Default: `$KUBECONFIG`, `~/.kube/config`, or the service account of the pod that Waiter runs in.',
-    ),
-  context: z.string().min(1).optional().describe('Context in the kubeconfig. Default: the current one.'),
+  kubeconfig: optionalText(
+    'The kubeconfig file. Default: `$KUBECONFIG`, `~/.kube/config`, or the service account of the pod that Waiter runs in.',
+  ),
+  context: optionalText('Context in the kubeconfig. Default: the current one.'),
   namespace: kubernetesName
     .optional()
     .describe('Namespace of services that name none. Default: the namespace of the context, or of the pod.'),
-  'default-image': z
-    .string()
-    .min(1)
-    .max(1_024)
-    .optional()
-    .describe('Image of services that name none. Without it such services are refused.'),
+  'default-image': optionalText('Image of services that name none. Without it such services are refused.', {
+    charsMax: 1_024,
+  }),
   'release-url': releaseUrl,
   'release-image': z
     .string()
@@ -61,12 +54,10 @@ const kubernetes = section('Instances as pods.', {
     .describe(
       'The full DNS name of the [Service of the routers](kubernetes-dns.md#the-api). The API answers at its names and addresses.',
     ),
-  'dns-names': z
-    .boolean()
-    .default(false)
-    .describe(
-      'Give tokens [DNS names](kubernetes-dns.md) in the cluster. It needs `router-service`, `namespace` and `dns-namespace`.',
-    ),
+  'dns-names': flag(
+    false,
+    'Give tokens [DNS names](kubernetes-dns.md) in the cluster. It needs `router-service`, `namespace` and `dns-namespace`.',
+  ),
   'dns-namespace': kubernetesName
     .optional()
     .describe('The namespace of the DNS names of tokens that are not objects. No pods may run in it.'),
@@ -85,19 +76,15 @@ const kubernetes = section('Instances as pods.', {
     .regex(/^[a-z0-9][a-z0-9.-]{0,252}$/, 'the name of a StorageClass')
     .optional()
     .describe("The storage class of those claims. Default: the cluster's default class."),
-  'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
-  'assigned-ids': z
-    .boolean()
-    .default(false)
-    .describe(
-      'Name no user or group id in pods, because [OpenShift](../operations/kubernetes-openshift.md) assigns them.',
-    ),
+  'require-non-root': flag(false, 'Refuse images that run as root, and drop all capabilities.'),
+  'assigned-ids': flag(
+    false,
+    'Name no user or group id in pods, because [OpenShift](../operations/kubernetes-openshift.md) assigns them.',
+  ),
   access: kubernetesAccess,
-  'access-file': z
-    .string()
-    .min(1)
-    .optional()
-    .describe('A YAML file with further `access` and `object-namespaces`. Waiter reads it again when it changes.'),
+  'access-file': optionalText(
+    'A YAML file with further `access` and `object-namespaces`. Waiter reads it again when it changes.',
+  ),
   'extra-pod-fields': extraPodFields,
   'object-namespaces': objectNamespaces,
   'object-namespace-selector': z
@@ -106,23 +93,16 @@ const kubernetes = section('Instances as pods.', {
     .regex(/^[\w!][\w./=!,() -]*$/, 'a label selector, such as waiter.internal/objects=true')
     .optional()
     .describe('A label selector for [further such namespaces](kubernetes-objects.md#choose-namespaces-by-a-label).'),
-  'object-auto-tune': z
-    .boolean()
-    .default(false)
-    .describe('Objects get `auto-tune` also [while a node runs 0.6.0](kubernetes-objects.md#after-an-upgrade).'),
-  'pin-images': z
-    .boolean()
-    .default(true)
-    .describe('Keep each version on the [digest](images.md#tags-and-digests) that it first ran.'),
-  'eviction-wait-secs': z
-    .int()
-    .min(0)
-    .max(3_600)
-    .default(30)
-    .describe(
-      'How long the requests of an [evicted pod](../operations/kubernetes-stops.md) may still run. 0: no ' +
-        '`preStop` hook.',
-    ),
+  'object-auto-tune': flag(
+    false,
+    'Objects get `auto-tune` also [while a node runs 0.6.0](kubernetes-objects.md#after-an-upgrade).',
+  ),
+  'pin-images': flag(true, 'Keep each version on the [digest](images.md#tags-and-digests) that it first ran.'),
+  'eviction-wait-secs': integer(
+    { min: 0, max: 3_600, default: 30 },
+    'How long the requests of an [evicted pod](../operations/kubernetes-stops.md) may still run. 0: no ' +
+      '`preStop` hook.',
+  ),
   'capacity-wait-secs': z
     .int()
     .min(0)
@@ -151,30 +131,19 @@ const mesos = section('Instances as tasks of [Mesos](../operations/mesos.md).', 
       "The URL of an agent, to read logs. `{host}` is its host name. Default: the offer's address, with the scheme of the masters.",
     ),
   'agent-credentials': mesosCredentials.optional().describe('The login at the agents, to read logs.'),
-  'ca-file': z
-    .string()
-    .min(1)
-    .optional()
-    .describe('Certificate (PEM) of the authority that signs the certificates of masters and agents.'),
+  'ca-file': optionalText('Certificate (PEM) of the authority that signs the certificates of masters and agents.'),
   'release-url': releaseUrl,
-  'failover-timeout-secs': z
-    .int()
-    .min(60)
-    .max(31_536_000)
-    .default(604_800)
-    .describe('How long Mesos keeps the tasks while Waiter is down.'),
+  'failover-timeout-secs': integer(
+    { min: 60, max: 31_536_000, default: 604_800 },
+    'How long Mesos keeps the tasks while Waiter is down.',
+  ),
   containerizer: z.enum(['mesos', 'docker']).default('mesos').describe('The containerizer that runs images.'),
   'image-env': z
     .array(z.string().regex(/^(?:\w{1,512}\*?|\*)$/, 'the name of a variable, which may end with *'))
     .max(1_024)
     .default([])
     .describe('The variables that a service with an image [may set](../operations/mesos.md#root-on-the-agents).'),
-  user: z
-    .string()
-    .min(1)
-    .max(256)
-    .optional()
-    .describe('The account of all tasks. Default: the `run-as-user` of each service.'),
+  user: optionalText('The account of all tasks. Default: the `run-as-user` of each service.', { charsMax: 256 }),
 })
 
 const marathon = section('Services as apps of [Marathon](../operations/marathon.md).', {
@@ -250,42 +219,26 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       .describe(
         'The limit on processes and threads of one `run-as-user` on a host. It needs [cgroups](../operations/running.md#cgroups). Default: none.',
       ),
-    'build-timeout-secs': z
-      .int()
-      .min(1)
-      .max(86_400)
-      .default(900)
-      .describe('How long the command of a [build](builds.md#builds) may run.'),
-    'close-ports': z
-      .boolean()
-      .optional()
-      .describe(
-        'Whether Waiter [closes the ports of instances](instances.md#who-can-connect). Default: yes, if it has logins and faces the network.',
-      ),
-    'create-accounts': z
-      .boolean()
-      .default(false)
-      .describe(
-        'Whether Waiter, if root runs it, [creates an account](setup.md#an-account-for-each-user) for each `run-as-user`.',
-      ),
-    'share-account': z
-      .boolean()
-      .default(false)
-      .describe(
-        "With logins but without root, let services [share Waiter's account](../operations/security.md#accounts-of-services).",
-      ),
-    'guest-account': z
-      .string()
-      .min(1)
-      .max(256)
-      .optional()
-      .describe(
-        'Account for services whose `run-as-user` has no account on this machine, for example `nobody`, but not root. Waiter uses it only if root started it. Without it such services are refused.',
-      ),
-    cgroups: z
-      .boolean()
-      .default(true)
-      .describe('Whether instances get [cgroups](../operations/running.md#cgroups) if Waiter may create any.'),
+    'build-timeout-secs': integer(
+      { min: 1, max: 86_400, default: 900 },
+      'How long the command of a [build](builds.md#builds) may run.',
+    ),
+    'close-ports': optionalFlag(
+      'Whether Waiter [closes the ports of instances](instances.md#who-can-connect). Default: yes, if it has logins and faces the network.',
+    ),
+    'create-accounts': flag(
+      false,
+      'Whether Waiter, if root runs it, [creates an account](setup.md#an-account-for-each-user) for each `run-as-user`.',
+    ),
+    'share-account': flag(
+      false,
+      "With logins but without root, let services [share Waiter's account](../operations/security.md#accounts-of-services).",
+    ),
+    'guest-account': optionalText(
+      'Account for services whose `run-as-user` has no account on this machine, for example `nobody`, but not root. Waiter uses it only if root started it. Without it such services are refused.',
+      { charsMax: 256 },
+    ),
+    cgroups: flag(true, 'Whether instances get [cgroups](../operations/running.md#cgroups) if Waiter may create any.'),
   }),
   containers,
   hosts: section('For clusters of several hosts ([clusters.md](../operations/clusters.md#where-instances-run)).', {

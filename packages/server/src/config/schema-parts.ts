@@ -4,6 +4,20 @@ import { z } from 'zod'
 export const userName = z.string().min(1).max(256)
 export const ms = (fallback: number, meaning: string) => z.int().min(0).default(fallback).describe(meaning)
 export const positive = (fallback: number, meaning: string) => z.int().min(1).default(fallback).describe(meaning)
+export const flag = (fallback: boolean, meaning: string) => z.boolean().default(fallback).describe(meaning)
+
+/** Creates the schema of a switch whose default depends on other keys. */
+export const optionalFlag = (meaning: string) => z.boolean().optional().describe(meaning)
+
+/** Creates the schema of a whole number from `min` to `max`, both included. */
+export const integer = (range: { min: number; max: number; default: number }, meaning: string) =>
+  z.int().min(range.min).max(range.max).default(range.default).describe(meaning)
+
+/** Creates the schema of a text that may be absent, but not empty. */
+export function optionalText(meaning: string, { charsMax }: { charsMax?: number } = {}) {
+  const text = z.string().min(1)
+  return (charsMax === undefined ? text : text.max(charsMax)).optional().describe(meaning)
+}
 
 /** Creates the schema of a section whose keys are all optional. */
 export const section = <Shape extends z.core.$ZodShape>(meaning: string, shape: Shape) =>

@@ -8,7 +8,7 @@ import { cluster } from './cluster-schema.ts'
 import { entitlementConfig } from './entitlement-schema.ts'
 import { kvConfig } from './kv-schema.ts'
 import { scheduler } from './scheduler-schema.ts'
-import { addresses, headerName, ms, positive, section } from './schema-parts.ts'
+import { addresses, flag, headerName, integer, ms, optionalText, positive, section } from './schema-parts.ts'
 import { server } from './server-schema.ts'
 import { instanceLogs, tracing } from './telemetry-schema.ts'
 
@@ -40,7 +40,7 @@ const cors = section('Requests from web pages of other origins.', {
     .max(64)
     .default(['etag', 'x-cid'])
     .describe('Headers of API answers that pages may read.'),
-  'max-age': z.int().min(0).max(86_400).default(3_600).describe('Seconds for which browsers remember a preflight.'),
+  'max-age': integer({ min: 0, max: 86_400, default: 3_600 }, 'Seconds for which browsers remember a preflight.'),
 })
 
 const passwords = section(
@@ -83,26 +83,18 @@ const requests = section(
 const gossip = section(
   'Messages between routers, without the leader ([clusters.md](clusters.md#what-routers-know-of-each-other)).',
   {
-    enabled: z
-      .boolean()
-      .default(true)
-      .describe('Whether routers use gossip. Without it they notice later what happens elsewhere.'),
+    enabled: flag(true, 'Whether routers use gossip. Without it they notice later what happens elsewhere.'),
     'probe-interval-ms': positive(1_000, 'Each router checks another one this often, one after the other.'),
     'probe-timeout-ms': positive(400, 'If a router has not answered after this time, others check it as well.'),
     'suspicion-multiplier': positive(3, 'A silent router is declared dead after at least this many probe intervals.'),
     'row-interval-ms': positive(250, 'A router sends its changes to the others at most this often.'),
     'full-exchange-interval-ms': positive(30_000, 'Each router compares its whole state with another one this often.'),
     'load-interval-ms': positive(1_000, 'Routers publish how many requests they have this often, if that has changed.'),
-    'load-services-max': z
-      .int()
-      .min(0)
-      .max(1_000)
-      .default(256)
-      .describe('Routers publish the load of this many services, the busiest ones.'),
-    'share-ejections': z
-      .boolean()
-      .default(true)
-      .describe('Tell other routers which instances fail here, and avoid those that fail elsewhere.'),
+    'load-services-max': integer(
+      { min: 0, max: 1_000, default: 256 },
+      'Routers publish the load of this many services, the busiest ones.',
+    ),
+    'share-ejections': flag(true, 'Tell other routers which instances fail here, and avoid those that fail elsewhere.'),
   },
 )
 
@@ -165,19 +157,17 @@ const supportEntry = z.strictObject({
 const requestLog = section(
   'A log with one line of JSON for every request ([monitoring.md](../operations/monitoring.md#the-request-log)).',
   {
-    enabled: z.boolean().default(true).describe('Whether Waiter writes it.'),
-    directory: z.string().min(1).optional().describe('Directory of the files. Default: `logs` in the data directory.'),
+    enabled: flag(true, 'Whether Waiter writes it.'),
+    directory: optionalText('Directory of the files. Default: `logs` in the data directory.'),
     'file-bytes-max': z
       .int()
       .min(1024 * 1024)
       .default(128 * 1024 * 1024)
       .describe('Size at which a file is rotated.'),
-    'files-max': z
-      .int()
-      .min(1)
-      .max(1_000)
-      .default(4)
-      .describe('How many files each router process keeps, including the one that it is writing.'),
+    'files-max': integer(
+      { min: 1, max: 1_000, default: 4 },
+      'How many files each router process keeps, including the one that it is writing.',
+    ),
     'request-headers': z
       .array(headerName)
       .max(HEADERS_LOGGED_MAX)
@@ -215,12 +205,10 @@ export const settingsSchema = z.strictObject({
         'name under which a service serves web pages, because these pages could [use the API with the logins of ' +
         'their visitors](permissions.md#what-a-request-may-name-under-which-host).',
     ),
-  port: z
-    .int()
-    .min(0)
-    .max(65_535)
-    .default(9091)
-    .describe('Port of the first router; other nodes on this machine use the next ports. 0: any free port.'),
+  port: integer(
+    { min: 0, max: 65_535, default: 9091 },
+    'Port of the first router; other nodes on this machine use the next ports. 0: any free port.',
+  ),
   'public-port': z
     .int()
     .min(0)
@@ -242,12 +230,10 @@ export const settingsSchema = z.strictObject({
   'router-id-prefix': z.string().max(64).default('').describe('Ids of routers begin with this.'),
   'authenticator-config': authenticator,
   'entitlement-config': entitlementConfig,
-  'consent-expiry-days': z
-    .int()
-    .min(1)
-    .max(3_650)
-    .default(90)
-    .describe('A consent of a user expires after this many days.'),
+  'consent-expiry-days': integer(
+    { min: 1, max: 3_650, default: 90 },
+    'A consent of a user expires after this many days.',
+  ),
   'password-store-config': passwords,
   'cors-config': cors,
   'trusted-proxies': addresses.describe(
@@ -321,12 +307,10 @@ export const settingsSchema = z.strictObject({
     'keep-unused-secs': positive(3_600, 'How long a release is kept when no token or service names it.'),
   }),
   'token-config': section('Tokens.', {
-    'history-length': z
-      .int()
-      .min(1)
-      .max(HISTORY_LENGTH_MAX)
-      .default(5)
-      .describe('How many former versions of a token are kept.'),
+    'history-length': integer(
+      { min: 1, max: HISTORY_LENGTH_MAX, default: 5 },
+      'How many former versions of a token are kept.',
+    ),
     'limit-per-owner': positive(1_000, 'How many tokens one owner may have.'),
     'limit-bytes-per-owner': positive(
       67_108_864,
@@ -388,3 +372,10 @@ export const settingsSchema = z.strictObject({
 
 /** The effective configuration, with all defaults filled in. */
 export type Settings = z.infer<typeof settingsSchema>
+
+/** A part of the configuration that has the right type, but breaks a rule. */
+export interface SettingsProblem {
+  /** The path of the key in the configuration. */
+  readonly key: readonly (string | number)[]
+  readonly message: string
+}

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { positive } from './schema-parts.ts'
+import { flag, integer, optionalText, positive } from './schema-parts.ts'
 
 const certificate = z.strictObject({
   cert: z.string().min(1),
@@ -16,18 +16,11 @@ const STREAMS_MAX = 10_000
 
 const backendTls = z
   .strictObject({
-    verify: z
-      .boolean()
-      .default(false)
-      .describe('Check the certificates of instances. Off by default, because local processes make their own.'),
-    ca: z.string().min(1).optional().describe('PEM file of the trusted authorities. Default: those of the system.'),
-    'server-name': z.string().min(1).optional().describe('Name that the certificates must have. Default: the host.'),
-    cert: z
-      .string()
-      .min(1)
-      .optional()
-      .describe('PEM file of the certificate that Waiter shows to instances that ask for one.'),
-    key: z.string().min(1).optional().describe('PEM file of the key of that certificate.'),
+    verify: flag(false, 'Check the certificates of instances. Off by default, because local processes make their own.'),
+    ca: optionalText('PEM file of the trusted authorities. Default: those of the system.'),
+    'server-name': optionalText('Name that the certificates must have. Default: the host.'),
+    cert: optionalText('PEM file of the certificate that Waiter shows to instances that ask for one.'),
+    key: optionalText('PEM file of the key of that certificate.'),
   })
   .refine(({ cert, key }) => (cert === undefined) === (key === undefined), {
     path: ['cert'],
@@ -56,17 +49,13 @@ export const server = z
           'certificate. For a name that no entry has, Waiter serves an automatic certificate (`acme`) if it has one ' +
           'for that name, and otherwise the first entry. Waiter reads changed files again.',
       ),
-    'acme-webroot': z
-      .string()
-      .min(1)
-      .optional()
-      .describe(
-        'Directory in which an ACME client puts `.well-known/acme-challenge`. Waiter serves these files for every host.',
-      ),
-    'allow-plain-logins': z
-      .boolean()
-      .default(false)
-      .describe('Whether other machines may send keys and logins over plain HTTP, although Waiter serves HTTPS.'),
+    'acme-webroot': optionalText(
+      'Directory in which an ACME client puts `.well-known/acme-challenge`. Waiter serves these files for every host.',
+    ),
+    'allow-plain-logins': flag(
+      false,
+      'Whether other machines may send keys and logins over plain HTTP, although Waiter serves HTTPS.',
+    ),
     'ssl-min-version': z.enum(['TLSv1.2', 'TLSv1.3']).default('TLSv1.2').describe('Oldest accepted version of TLS.'),
     'handshake-timeout-ms': positive(10_000, 'Longest TLS handshake.'),
     'handshakes-max': positive(
@@ -74,12 +63,10 @@ export const server = z
       'TLS handshakes at the same time in a router process. Beyond that the oldest one is dropped.',
     ),
     'certificate-check-interval-ms': positive(2_000, 'How often Waiter checks whether certificate files have changed.'),
-    'http2-streams-max': z
-      .int()
-      .min(1)
-      .max(STREAMS_MAX)
-      .default(256)
-      .describe('Requests or gRPC calls at the same time on one HTTP/2 connection. Further ones wait in the client.'),
+    'http2-streams-max': integer(
+      { min: 1, max: STREAMS_MAX, default: 256 },
+      'Requests or gRPC calls at the same time on one HTTP/2 connection. Further ones wait in the client.',
+    ),
     'queued-bodies-bytes-max': z
       .int()
       .min(0)

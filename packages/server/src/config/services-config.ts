@@ -18,7 +18,7 @@ import { ownUserName } from '../own-user.ts'
 import { allowsCommands } from './login-defaults.ts'
 import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
 import type { PlatformSettings } from './scheduler-schema.ts'
-import type { Settings } from './schema.ts'
+import type { Settings, SettingsProblem } from './schema.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
 
 /** Host names that always address Waiter's own API rather than a service. */
@@ -36,20 +36,13 @@ export function toServicesConfig(settings: Settings): ServicesConfig {
   throw new WaiterError(`the configuration is not valid: ${valid.error.join('; ')}`, { code: 'WTR_CONFIG' })
 }
 
-/** A part of the configuration that has the right type, but breaks a rule of services or tokens. */
-export interface ServicesProblem {
-  /** The path of the key in the configuration. */
-  readonly key: readonly (string | number)[]
-  readonly message: string
-}
-
 /** The parts of the configuration that break a rule of services or tokens. */
-export function findServicesProblems(settings: Settings): readonly ServicesProblem[] {
+export function findServicesProblems(settings: Settings): readonly SettingsProblem[] {
   return [...findAccessProblems(settings), ...findProviderProblems(settings), ...findDescriptionProblems(settings)]
 }
 
 /** Finds access settings that would let in no users, or unintended ones. */
-function findAccessProblems(settings: Settings): readonly ServicesProblem[] {
+function findAccessProblems(settings: Settings): readonly SettingsProblem[] {
   const config = settings['authenticator-config']
   const origins = settings['cors-config'].patterns['allowed-origins']
   const problems = findPatternProblems(origins, ['cors-config', 'patterns', 'allowed-origins'])
@@ -62,7 +55,7 @@ function findAccessProblems(settings: Settings): readonly ServicesProblem[] {
   return problems
 }
 
-function findProviderProblems({ 'authenticator-config': { kind, jwt } }: Settings): readonly ServicesProblem[] {
+function findProviderProblems({ 'authenticator-config': { kind, jwt } }: Settings): readonly SettingsProblem[] {
   const at = (...key: (string | number)[]) => ['authenticator-config', ...key]
   if (kind === 'jwt' && jwt === undefined)
     return [{ key: at('kind'), message: 'needs an identity provider under authenticator-config.jwt' }]
@@ -78,7 +71,7 @@ function findProviderProblems({ 'authenticator-config': { kind, jwt } }: Setting
   return problems
 }
 
-function findPatternProblems(patterns: readonly string[], list: readonly (string | number)[]): ServicesProblem[] {
+function findPatternProblems(patterns: readonly string[], list: readonly (string | number)[]): SettingsProblem[] {
   return patterns.flatMap((text, index) => {
     const pattern = compilePattern(text)
     return pattern.ok ? [] : [{ key: [...list, index], message: notAPattern(pattern.error) }]
@@ -100,12 +93,12 @@ function toHostOfUrl(host: string): string {
   return (isIPv6(host) ? `[${host}]` : host).toLowerCase()
 }
 
-function findDescriptionProblems(settings: Settings): readonly ServicesProblem[] {
+function findDescriptionProblems(settings: Settings): readonly SettingsProblem[] {
   const valid = validateServicesConfig(buildServicesConfig(settings))
   return valid.ok ? [] : valid.error.map(problem => locate(settings, problem))
 }
 
-function locate(settings: Settings, problem: string): ServicesProblem {
+function locate(settings: Settings, problem: string): SettingsProblem {
   const [, place = '', message = problem] = /^([^:\s]+): (.*)$/s.exec(problem) ?? []
   const parameter = /^[\w-]+/.exec(message)?.[0] ?? ''
   const profile = /^profiles\.(.+)$/.exec(place)?.[1]

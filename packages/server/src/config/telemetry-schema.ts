@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { httpUrl, section } from './schema-parts.ts'
+import { flag, httpUrl, section } from './schema-parts.ts'
 
 const MIB = 1024 * 1024
 
@@ -25,7 +25,7 @@ export const tracing = section('[Traces](../operations/tracing.md) of requests.'
     .max(1)
     .default(1)
     .describe('The share of requests without a `traceparent` that are traced.'),
-  'client-spans': z.boolean().default(false).describe('Add a client span for each attempt to reach an instance.'),
+  'client-spans': flag(false, 'Add a client span for each attempt to reach an instance.'),
 })
 
 export const instanceLogs = section('The [output of instances](../operations/logs.md) that run as processes.', {
@@ -40,9 +40,6 @@ export const instanceLogs = section('The [output of instances](../operations/log
     .min(MIB)
     .default(1024 * MIB)
     .describe('How much output of all services a host keeps.'),
-  journal: z
-    .boolean()
-    .default(false)
-    .describe("Copy each line to Waiter's own log, which is the journal under systemd."),
+  journal: flag(false, "Copy each line to Waiter's own log, which is the journal under systemd."),
   ...collector('each line'),
 })
