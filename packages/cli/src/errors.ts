@@ -29,3 +29,8 @@ export function exitCodeOf(error: unknown): number {
 export function isNotFound(error: unknown): error is WaiterError {
   return error instanceof WaiterError && error.code === ERRORS.notFound
 }
+
+/** Catches the failure of a call that a command can do without. */
+export function ignoreWaiterError(error: unknown): undefined {
+  if (!(error instanceof WaiterError)) throw error
+}

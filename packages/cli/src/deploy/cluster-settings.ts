@@ -1,7 +1,7 @@
 import type { JsonObject } from '@waiter/documents'
 import { findKey } from '@waiter/services'
+import { ignoreWaiterError } from '../errors.ts'
 import { type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
-import { ignoreWaiterError } from './retry.ts'
 
 /** Reads `/settings`. If the cluster does not answer, they are empty, and the write reports why. */
 export async function readClusterSettings(api: WaiterApi): Promise<Json> {

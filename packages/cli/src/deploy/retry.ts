@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { type BackoffLimits, computeRetryMs, WaiterError } from '@waiter/base'
+import { type BackoffLimits, computeRetryMs } from '@waiter/base'
 import { mayPass } from '../status/status-api.ts'
 
 const ATTEMPTS_MAX = 5
@@ -21,9 +21,4 @@ export async function withRetries<Result>(
       await wait(computeRetryMs(PAUSES, attempt - 1, Math.random))
     }
   }
-}
-
-/** Catches the failure of a call that a deployment can do without. */
-export function ignoreWaiterError(error: unknown): undefined {
-  if (!(error instanceof WaiterError)) throw error
 }

@@ -1,10 +1,10 @@
 // During a rolling upgrade, `waiter deploy` leaves out the defaults that a member of the cluster does not know yet.
-import { printable, WaiterError } from '@waiter/base'
+import { printable } from '@waiter/base'
 import type { JsonObject } from '@waiter/documents'
 import { findKey, findUnknown, lacks, listNovelties, type MemberRelease, OLDEST_PEER_RELEASE } from '@waiter/services'
-import { cliError } from '../errors.ts'
+import { cliError, ignoreWaiterError } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
-import { isJson, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { listOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 
 export interface KnownBody {
   readonly body: JsonObject
@@ -42,10 +42,8 @@ export function keepKnownDefaults(
  * @throws WaiterError if the cluster is too old for this command
  */
 export async function readMemberReleases(api: WaiterApi): Promise<readonly MemberRelease[]> {
-  const answer = await api.readMembers().catch(error => {
-    if (!(error instanceof WaiterError)) throw error
-  })
-  const listed = Array.isArray(answer?.['members']) ? answer['members'].filter(isJson) : []
+  const answer = await api.readMembers().catch(ignoreWaiterError)
+  const listed = listOf(answer ?? {}, 'members')
   // The record of a member that is down may name a release that it ran long ago.
   const led = listed.find(member => member['leader?'] === true)
   if (led !== undefined && lacks(textOf(led, 'release'), OLDEST_PEER_RELEASE))

@@ -1,6 +1,7 @@
 import { StringDecoder } from 'node:string_decoder'
-import { printable, WaiterError } from '@waiter/base'
+import { printable } from '@waiter/base'
 import type { StepReport } from '@waiter/status'
+import { ignoreWaiterError } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { splitLines } from '../output/split-lines.ts'
 import { ask } from './status-api.ts'
@@ -48,10 +49,7 @@ export class StepOutput {
 
   /** Like `read`, for a caller whose result does not depend on the output. */
   async tryToRead(): Promise<StepReport | undefined> {
-    return await this.read().catch((error: unknown) => {
-      if (!(error instanceof WaiterError)) throw error
-      return undefined
-    })
+    return await this.read().catch(ignoreWaiterError)
   }
 
   /** Prints a last line that lacks its line break. */

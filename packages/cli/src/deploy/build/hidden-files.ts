@@ -4,7 +4,7 @@ import { lstat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { nameSome, quoteWord, WaiterError } from '@waiter/base'
 import { KEPT_HOME, liesIn, listAutomaticPaths } from '@waiter/services/data'
-import { ask, isUnknownCall } from '../../status/status-api.ts'
+import { ask } from '../../status/status-api.ts'
 import type { FolderDeployment } from '../deployment.ts'
 import { keepOf } from '../keys/kept-paths.ts'
 
@@ -31,7 +31,7 @@ export async function nameHiddenFiles({
   if (hidden.length === 0 || stored['release'] === undefined) return []
   const earlier = await ask(api, 'GET /hidden-files', { token }).catch(error => {
     if (!(error instanceof WaiterError)) throw error
-    if (!isUnknownCall(error)) tell(`Waiter could not check whether a kept path hides changed files: ${error.message}`)
+    tell(`Waiter could not check whether a kept path hides changed files: ${error.message}`)
     return undefined
   })
   if (earlier === undefined) return []

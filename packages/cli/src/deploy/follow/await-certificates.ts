@@ -1,10 +1,10 @@
 import type { Clock } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import type { CertificateStatus } from '@waiter/status'
+import { ignoreWaiterError } from '../../errors.ts'
 import type { WaiterApi } from '../../http/waiter-api.ts'
 import { describeCertificate } from '../../status/certificates.ts'
 import { ask } from '../../status/status-api.ts'
-import { ignoreWaiterError } from '../retry.ts'
 
 const WAIT_MS_MAX = 30_000
 const POLL_MS = 250

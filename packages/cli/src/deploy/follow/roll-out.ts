@@ -1,8 +1,9 @@
+import { ignoreWaiterError } from '../../errors.ts'
 import type { Json, WaiterApi } from '../../http/waiter-api.ts'
 import type { Io } from '../../io.ts'
 import { ask } from '../../status/status-api.ts'
 import { followAll, type Outcome, startVersion, type WaitOptions, type Written } from '../../status/wait.ts'
-import { ignoreWaiterError, withRetries } from '../retry.ts'
+import { withRetries } from '../retry.ts'
 import { findBrokenFrontPage, withdrawBroken } from './broken-front-page.ts'
 
 export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout' | 'rewrite'> {

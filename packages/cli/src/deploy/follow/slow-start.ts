@@ -1,10 +1,10 @@
 // After a slow start, `waiter deploy` suggests the key `starting-page`.
 
 import type { JsonObject } from '@waiter/documents'
+import { ignoreWaiterError } from '../../errors.ts'
 import { type Json, listOf, objectOf, textOf } from '../../http/waiter-api.ts'
 import { ask } from '../../status/status-api.ts'
 import { inherit } from '../cluster-settings.ts'
-import { ignoreWaiterError } from '../retry.ts'
 import type { Target } from '../target.ts'
 
 /** The page comes after two seconds, and a visitor should see it for at least another one. */

@@ -2,9 +2,9 @@ import { describeTemporaryFiles } from '@waiter/applications'
 import { quoteWord, WaiterError } from '@waiter/base'
 import type { JsonObject } from '@waiter/documents'
 import { overlaps, type TemporaryFilesNotice } from '@waiter/services/data'
-import { ask, isUnknownCall } from '../../status/status-api.ts'
+import { ignoreWaiterError } from '../../errors.ts'
+import { ask } from '../../status/status-api.ts'
 import { keepOf } from '../keys/kept-paths.ts'
-import { ignoreWaiterError } from '../retry.ts'
 import type { Target } from '../target.ts'
 
 /**
@@ -20,8 +20,7 @@ export async function nameTemporaryFiles(
   const keep = keepOf(description)
   const answer = await ask(api, 'POST /temporary-files', { token }).catch(error => {
     if (!(error instanceof WaiterError)) throw error
-    if (!isUnknownCall(error) && keep?.length !== 0)
-      tell(`Waiter could not check for files that this deployment would lose: ${error.message}`)
+    if (keep?.length !== 0) tell(`Waiter could not check for files that this deployment would lose: ${error.message}`)
     return undefined
   })
   return await warnOfFiles({ api, token, tell, stored }, answer, keep)
