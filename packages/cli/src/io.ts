@@ -2,7 +2,7 @@ import { fstatSync, writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
-import { printable } from '@waiter/base'
+import { attempt, printable } from '@waiter/base'
 import { readBody } from '@waiter/base/http'
 import { type System, THIS_SYSTEM } from '@waiter/base/system'
 import { cliError } from './errors.ts'
@@ -79,12 +79,8 @@ export function createProcessIo(homeDirectory: string): Io {
 
 /** Returns the shell's name for the working directory if it was deleted. Most commands read no file there. */
 function findWorkingDirectory(): string {
-  try {
-    return process.cwd()
-  } catch {
-    const named = process.env['PWD'] ?? ''
-    return named.startsWith('/') ? named : '/(deleted)'
-  }
+  const named = process.env['PWD'] ?? ''
+  return attempt(() => process.cwd()) ?? (named.startsWith('/') ? named : '/(deleted)')
 }
 
 function writeToStream(data: string | Uint8Array): Promise<void> {

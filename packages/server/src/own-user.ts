@@ -1,10 +1,7 @@
 import { userInfo } from 'node:os'
+import { attempt } from '@waiter/base'
 
 /** Returns the name of the user who started Waiter, or the uid if the user has no name, as is common in containers. */
 export function ownUserName(): string {
-  try {
-    return userInfo().username
-  } catch {
-    return String(process.getuid?.() ?? 'waiter')
-  }
+  return attempt(() => userInfo().username) ?? String(process.getuid?.() ?? 'waiter')
 }

@@ -1,5 +1,7 @@
 /** Reads the authority's responses. */
+
 import type { Millis } from '@waiter/base'
+import { attempt } from '@waiter/base'
 import { type Order, OrderError } from './authority.ts'
 import type { Reply } from './transport.ts'
 
@@ -16,11 +18,7 @@ export function asObject(value: unknown): Json {
 
 /** Returns the body as an object, which is empty if the body is not JSON. */
 export function jsonOf({ text }: Reply): Json {
-  try {
-    return asObject(JSON.parse(text))
-  } catch {
-    return {}
-  }
+  return asObject(attempt(() => JSON.parse(text)))
 }
 
 /** @throws OrderError unless the value is a string */

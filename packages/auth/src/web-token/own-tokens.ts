@@ -1,5 +1,4 @@
-import { BoundedMap } from '@waiter/base'
-import type { JWTPayload } from 'jose'
+import { attempt, BoundedMap } from '@waiter/base'
 import { decodeJwt } from 'jose/jwt/decode'
 import { bearerTokenOf } from './bearer-tokens.ts'
 import type { KeySet } from './key-set.ts'
@@ -68,13 +67,8 @@ export class OwnTokens {
   /** Returns the token's claimed audiences that Waiter serves, or none if it names another issuer. Verifies nothing. */
   #audiencesOf(token: string, host: string): readonly string[] {
     const { isIssuer, isServedHost } = this.#options
-    let claims: JWTPayload
-    try {
-      claims = decodeJwt(token)
-    } catch {
-      return []
-    }
-    if (!isIssuer(claims.iss)) return []
+    const claims = attempt(() => decodeJwt(token))
+    if (claims === undefined || !isIssuer(claims.iss)) return []
     return [claims.aud ?? []].flat().filter(one => typeof one === 'string' && (one === host || isServedHost(one)))
   }
 }

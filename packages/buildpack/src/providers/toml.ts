@@ -1,3 +1,4 @@
+import { attempt } from '@waiter/base'
 import { isMap, type JsonObject, type JsonValue } from '@waiter/documents'
 import { parse, TomlError } from 'smol-toml'
 import { folderError } from '../errors.ts'
@@ -25,9 +26,5 @@ export function listOf(value: JsonValue | undefined): readonly JsonValue[] {
 
 /** A broken manifest is left to the package manager, which reports it. */
 export function parseMember(text: string): JsonObject {
-  try {
-    return mapAt(JSON.parse(text))
-  } catch {
-    return {}
-  }
+  return mapAt(attempt(() => JSON.parse(text)))
 }

@@ -1,4 +1,5 @@
 import { printable, WaiterError } from '@waiter/base'
+import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { isNo, isYes } from '../yes-or-no.ts'
 
@@ -19,6 +20,11 @@ export async function confirmEach<T>(
     else if (answer !== '' && !isNo(answer)) return undefined
   }
   return confirmed
+}
+
+/** Asks one question. @throws WaiterError with `refusal` unless the answer is yes */
+export async function requireYes(io: Io, question: string, refusal: string): Promise<void> {
+  if (!isYes(await io.ask(`${printable(question)} [y/N]`))) throw cliError('notDone', refusal)
 }
 
 /**

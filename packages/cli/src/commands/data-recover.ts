@@ -18,7 +18,7 @@ import { chooseTarget, isInUse } from '../lookup/find.ts'
 import { renderTable } from '../output/table.ts'
 import { ask } from '../status/status-api.ts'
 import { poll, progressOf, startVersion, waitIfWanted } from '../status/wait.ts'
-import { confirmEach } from './confirm.ts'
+import { requireYes } from './confirm.ts'
 import { addKeptPaths } from './data-keep.ts'
 import { reportProblems } from './disk.ts'
 
@@ -142,11 +142,8 @@ async function bringBack(
   for (const note of explainSuperseded(entry)) tell(printable(note))
   if (io.isInteractive && yes !== true) {
     const keeps = added.length === 0 ? '' : ` From now on it keeps ${added.join(', ')}, and has a single instance.`
-    const question = printable(
-      `Restart ${token} with the files of ${entry.id}? What they replace is set aside.${keeps}`,
-    )
-    if ((await confirmEach(io, [token], () => question))?.length !== 1)
-      throw cliError('notDone', 'Nothing was changed.')
+    const question = `Restart ${token} with the files of ${entry.id}? What they replace is set aside.${keeps}`
+    await requireYes(io, question, 'Nothing was changed.')
   }
   const moved = await keepPaths(context, wanted, added)
   if (moved.length > 0) {

@@ -5,7 +5,7 @@ import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { renderTable } from '../output/table.ts'
 import { ask, type DataDirectory } from '../status/status-api.ts'
-import { confirmEach } from './confirm.ts'
+import { requireYes } from './confirm.ts'
 
 /** How often `waiter data remove` checks whether the host has finished. */
 const POLL_MS = 100
@@ -42,12 +42,8 @@ export interface RemoveOptions {
 export async function removeData(context: CommandContext, token: string, options: RemoveOptions): Promise<number> {
   const { io } = context
   const api = onlyCluster(context)
-  if (io.isInteractive && options.yes !== true) {
-    const confirmed = await confirmEach(io, [token], () =>
-      printable(`Delete all data of ${token}? This cannot be undone.`),
-    )
-    if (confirmed?.length !== 1) throw cliError('notDone', 'Nothing was removed.')
-  }
+  if (io.isInteractive && options.yes !== true)
+    await requireYes(io, `Delete all data of ${token}? This cannot be undone.`, 'Nothing was removed.')
   const query = { token, owner: options.owner, 'in-use': options.inUse ? 'true' : undefined }
   const directory = await ask(api, 'DELETE /data-directories', query)
   const { host, path, state } = directory

@@ -1,11 +1,11 @@
 import { formatBytes, printable } from '@waiter/base'
 import { type DiskReport, type DiskUser, nameDiskUser } from '@waiter/services/data'
 import { type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
-import { cliError, EXIT } from '../errors.ts'
+import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { renderTable } from '../output/table.ts'
 import { ask, type HostProblem } from '../status/status-api.ts'
-import { confirmEach } from './confirm.ts'
+import { requireYes } from './confirm.ts'
 
 const ROWS_MAX = 15
 const FREE = 'waiter disk --free'
@@ -29,11 +29,12 @@ export async function discardFiles(
 ): Promise<number> {
   const { io } = context
   const api = onlyCluster(context)
-  if (io.isInteractive && options.yes !== true) {
-    const question = printable(`Delete the files that ended instances of ${token} have written? This cannot be undone.`)
-    if ((await confirmEach(io, [token], () => question))?.length !== 1)
-      throw cliError('notDone', 'Nothing was removed.')
-  }
+  if (io.isInteractive && options.yes !== true)
+    await requireYes(
+      io,
+      `Delete the files that ended instances of ${token} have written? This cannot be undone.`,
+      'Nothing was removed.',
+    )
   const { instances, problems } = await ask(api, 'DELETE /temporary-files', { token })
   const some = instances === 1 ? '1 ended instance' : `${instances} ended instances`
   io.out(printable(instances === 0 ? `No ended instance of ${token} has files.` : `Deleted the files of ${some}.`))

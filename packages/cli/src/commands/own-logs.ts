@@ -1,6 +1,6 @@
-import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { findDefaultDataDirectory } from '@waiter/base/node'
+import { findDefaultDataDirectory, readLastLines } from '@waiter/base/node'
 import { cliError, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { LOG_LEVELS, type LogLevel, type LogRecord, readLogLine, renderLogRecord } from '../logs/log-line.ts'
@@ -60,15 +60,7 @@ function findLogs(io: Io, dataDirectory: string = findDefaultDataDirectory(io.wo
 
 function readTail(path: string): readonly string[] {
   try {
-    const file = openSync(path, 'r')
-    try {
-      const { size } = fstatSync(file)
-      const bytes = Buffer.alloc(Math.min(size, TAIL_BYTES_MAX))
-      const count = readSync(file, bytes, 0, bytes.length, size - bytes.length)
-      return bytes.toString('utf8', 0, count).split('\n')
-    } finally {
-      closeSync(file)
-    }
+    return readLastLines(path, TAIL_BYTES_MAX)
   } catch (error) {
     throw cliError('document', `cannot read ${path}: ${(error as Error).message}`, error)
   }

@@ -20,7 +20,7 @@ import { labelOf } from '../http/problems.ts'
 import { numberOf } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { BACKUP_MODE, restoreArchives, saveArchives, writing } from './backup-releases.ts'
-import { confirmEach } from './confirm.ts'
+import { requireYes } from './confirm.ts'
 
 /**
  * A restore often follows the replacement of all control nodes. Each router then needs time to find the new ones, as DNS
@@ -122,8 +122,7 @@ async function confirmTakeover(io: Io, token: string, owner: string, saved: Toke
       `The restore would replace the token of ${owner}, and delete its secrets.`,
   )
   if (!io.isInteractive) throw cliError('notDone', `${danger} Nothing was changed. To do it anyway, add --force.`)
-  const confirmed = await confirmEach(io, [token], () => `${danger} Replace it?`)
-  if (confirmed?.length !== 1) throw cliError('notDone', 'Nothing was changed.')
+  await requireYes(io, `${danger} Replace it?`, 'Nothing was changed.')
 }
 
 function describeRestoredToken(backup: Backup, token: string, saved: TokenRecord | undefined): string {

@@ -1,4 +1,4 @@
-import { printable, WaiterError } from '@waiter/base'
+import { attempt, printable, WaiterError } from '@waiter/base'
 import type { Cluster } from '../config/cluster.ts'
 import { cliError, ERRORS } from '../errors.ts'
 import type { ApiAnswer, ApiRequest } from './messages.ts'
@@ -60,12 +60,7 @@ export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer
 export function readWaiterError(
   answer: Pick<ApiAnswer, 'body'>,
 ): { message: string; code: string | undefined; details: Record<string, unknown> } | undefined {
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(answer.body.toString('utf8'))
-  } catch {
-    return undefined
-  }
+  const parsed: unknown = attempt(() => JSON.parse(answer.body.toString('utf8')))
   const error = (parsed as { 'waiter-error'?: { message?: unknown; details?: unknown } } | null)?.['waiter-error']
   if (typeof error?.message !== 'string') return undefined
   const details = (error.details ?? {}) as Record<string, unknown>

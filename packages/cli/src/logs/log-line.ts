@@ -1,4 +1,4 @@
-import { printable, printableLine } from '@waiter/base'
+import { attempt, printable, printableLine } from '@waiter/base'
 import type { Io, Style } from '../io.ts'
 
 /** The numeric levels of Waiter's log. */
@@ -19,13 +19,9 @@ const STYLES: Readonly<Partial<Record<LogLevel, Style>>> = { warn: 'yellow', err
 /** Parses a line of Waiter's own log. Returns undefined for a line in any other format. */
 export function readLogLine(line: string): LogRecord | undefined {
   if (!line.startsWith('{"level":')) return undefined
-  try {
-    const fields = JSON.parse(line) as Readonly<Record<string, unknown>>
-    const { level, time } = fields
-    return typeof level === 'number' && typeof time === 'number' ? { level, timeMs: time, fields } : undefined
-  } catch {
-    return undefined
-  }
+  const fields = attempt((): LogRecord['fields'] => JSON.parse(line)) ?? {}
+  const { level, time } = fields
+  return typeof level === 'number' && typeof time === 'number' ? { level, timeMs: time, fields } : undefined
 }
 
 /**

@@ -1,4 +1,4 @@
-import { createPrng } from '@waiter/base'
+import { attempt, createPrng } from '@waiter/base'
 import { drawLogNormal, type Workload, WorkloadBuilder } from '@waiter/scaling/simulator'
 import { forEachRow, type Row, readRows } from './csv.ts'
 import { type Corrections, describeAssumedDuration, describeWholeSeconds, NO_COLUMN, ROLES } from './guesses.ts'
@@ -89,11 +89,7 @@ export function parseDurations(
 }
 
 export function hasHeader(text: string): boolean {
-  try {
-    return findHeader(text, {}).line > 0
-  } catch {
-    return false
-  }
+  return attempt(() => findHeader(text, {}).line > 0) ?? false
 }
 
 function findHeader(text: string, corrections: Corrections): { readonly columns: Columns; readonly line: number } {

@@ -1,5 +1,7 @@
-import { closeSync, existsSync, fstatSync, openSync, readdirSync, readSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { attempt } from '@waiter/base'
+import { readLastLines } from '@waiter/base/node'
 import { apiKeyList } from '../config/api-keys-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { readWatchedFile } from '../config/watched-file.ts'
@@ -55,7 +57,7 @@ function readRequests(directory: string): readonly LoggedRequest[] {
   const names = orNothing(() => readdirSync(directory)).filter(name => REQUEST_LOG.test(name))
   return names
     .slice(0, LOGS_MAX)
-    .flatMap(name => orNothing(() => readTail(join(directory, name)).split('\n')))
+    .flatMap(name => orNothing(() => readLastLines(join(directory, name), TAIL_BYTES)))
     .flatMap(line =>
       orNothing(() => {
         const { path, status, principal } = JSON.parse(line) as LoggedRequest
@@ -64,22 +66,7 @@ function readRequests(directory: string): readonly LoggedRequest[] {
     )
 }
 
-function readTail(path: string): string {
-  const file = openSync(path, 'r')
-  try {
-    const { size } = fstatSync(file)
-    const bytes = Buffer.alloc(Math.min(size, TAIL_BYTES))
-    return bytes.toString('utf8', 0, readSync(file, bytes, { position: size - bytes.length }))
-  } finally {
-    closeSync(file)
-  }
-}
-
 /** A log may be missing or just being rotated, and the first and last lines of its tail may be cut. */
 function orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
-  try {
-    return read()
-  } catch {
-    return []
-  }
+  return attempt(read) ?? []
 }

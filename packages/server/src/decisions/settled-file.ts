@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from '@waiter/base'
+import { attempt } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 
 /** This file of the data directory lists the keys of the guards that applied at the last start, one in each line. */
@@ -8,11 +9,8 @@ const NAME = 'settled'
 
 /** Without the file, Waiter only asks again. */
 export function readSettled(directory: string): readonly string[] {
-  try {
-    return readFileSync(join(directory, NAME), 'utf8').split('\n').filter(Boolean)
-  } catch {
-    return []
-  }
+  const text = attempt(() => readFileSync(join(directory, NAME), 'utf8')) ?? ''
+  return text.split('\n').filter(Boolean)
 }
 
 /** Waiter must also start on a full disk, so a failure is only logged. */

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { WaiterError } from '@waiter/base'
+import { attempt, WaiterError } from '@waiter/base'
 import { DEFAULT_DATA_DIR, openReserve, replaceFile } from '@waiter/base/node'
 import { type HostIdentity, openHost } from '@waiter/cluster/host'
 import { decodeText } from '@waiter/services'
@@ -160,11 +160,7 @@ function openSecret(file: string, { secretFile, isShared = false }: SecretTerms)
 
 /** Returns the secret that `openDataDirectory` would use, unless it would make a new one or fail. */
 export function peekSecret(path: string, secretFile: string | undefined): string | undefined {
-  try {
-    return readGivenSecret(secretFile ?? join(path, 'cluster-secret'))
-  } catch {
-    return undefined
-  }
+  return attempt(() => readGivenSecret(secretFile ?? join(path, 'cluster-secret')))
 }
 
 const SECRET = /^[0-9a-f]{64}$/

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { DatabaseSync } from 'node:sqlite'
-import { WaiterError } from '@waiter/base'
+import { attempt, WaiterError } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 
 const SQLITE_BUSY = 5
@@ -87,12 +87,9 @@ function readOwner(file: string): Owner | undefined {
  * not reap.
  */
 function startTimeOf(pid: number): string | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // Skip the name, which may contain any character. The state comes next, and the start time 19 fields later.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    return /^[ZXx]$/.test(fields[0] ?? '') ? undefined : fields[19]
-  } catch {
-    return undefined
-  }
+  const stat = attempt(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  if (stat === undefined) return undefined
+  // Skip the name, which may contain any character. The state comes next, and the start time 19 fields later.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+  return /^[ZXx]$/.test(fields[0] ?? '') ? undefined : fields[19]
 }

@@ -1,6 +1,6 @@
 import { StringDecoder } from 'node:string_decoder'
 import { stripVTControlCharacters } from 'node:util'
-import { WaiterError } from '@waiter/base'
+import { attempt, WaiterError } from '@waiter/base'
 import { APP_FILE } from '@waiter/buildpack'
 import { isReleaseId, type ReleaseId } from '@waiter/releases'
 import { cliError } from '../../errors.ts'
@@ -121,12 +121,8 @@ async function follow(api: WaiterApi, path: string, request: object, { tell, sho
 
 /** Returns an empty event for a line that was cut off. */
 function parseEvent(line: string): Json {
-  try {
-    const event: unknown = JSON.parse(line)
-    return isJson(event) ? event : {}
-  } catch {
-    return {}
-  }
+  const event: unknown = attempt(() => JSON.parse(line))
+  return isJson(event) ? event : {}
 }
 
 /** Removes colours, and keeps only the last state of a progress bar. */

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { attempt } from '@waiter/base'
 import type { ReadProject } from './read-project.ts'
 
 /** Finds the files that a command line executes, or gives to a shell. Other interpreters accept any line ends. */
@@ -21,10 +22,6 @@ export function explainWindowsLineEnds(
 }
 
 function endsFirstLineWithCrlf(file: string): boolean {
-  try {
-    return /^[^\n\0]*\r\n/.test(readFileSync(file, 'latin1'))
-  } catch {
-    // The file may have gone since the upload, and the failure has been reported without this advice.
-    return false
-  }
+  // The file may have gone since the upload, and the failure has been reported without this advice.
+  return /^[^\n\0]*\r\n/.test(attempt(() => readFileSync(file, 'latin1')) ?? '')
 }

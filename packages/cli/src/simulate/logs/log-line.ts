@@ -1,4 +1,5 @@
 /** Splits a line of an access log into named fields. */
+import { attempt } from '@waiter/base'
 import { parseIsoTime } from '../csv.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -32,12 +33,8 @@ export function parseLogLine(line: string): LogLine | undefined {
 }
 
 function parseJsonLine(line: string): LogLine | undefined {
-  let fields: Fields
-  try {
-    fields = JSON.parse(line) as Fields
-  } catch {
-    return undefined
-  }
+  const fields = attempt((): Fields => JSON.parse(line))
+  if (fields === undefined) return undefined
   // Docker's log files wrap each line of a container.
   if (typeof fields['log'] === 'string' && 'stream' in fields) return parseLogLine(fields['log'])
   if (
