@@ -1,5 +1,6 @@
 /** A socket that serves both families writes IPv4 addresses behind this prefix (RFC 4291, section 2.5.5.2). */
 export const IPV4_MAPPED_PREFIX = '::ffff:'
+export const PORT_MAX = 65_535
 
 /** Returns `10.0.0.1` for `::ffff:10.0.0.1`, and any other address unchanged. */
 export function withoutIpv4Mapping(address: string): string {

@@ -1,5 +1,4 @@
-const MIB = 1024 * 1024
-const GIB = 1024 * MIB
+import { GIB, MIB } from './units.ts'
 
 /** Formats a size for a message, such as `512 MiB` or `1.5 GiB`. */
 export function formatBytes(bytes: number): string {

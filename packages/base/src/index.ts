@@ -3,7 +3,7 @@
  * cookie name tests, the logger interface, the keyed work queue, the writer of the leader's records and the simulators'
  * event queue. The code is pure: it uses no Node API, clock or randomness of its own.
  */
-export { IPV4_MAPPED_PREFIX, withBrackets, withoutBrackets, withoutIpv4Mapping } from './addresses.ts'
+export { IPV4_MAPPED_PREFIX, PORT_MAX, withBrackets, withoutBrackets, withoutIpv4Mapping } from './addresses.ts'
 export { AssertionFailed, assert, assertNever } from './assert.ts'
 export { Backoff, type BackoffLimits, computeRetryMs } from './backoff.ts'
 export { alignPause, msUntilBeat } from './beat.ts'
@@ -45,6 +45,7 @@ export { sleep } from './sleep.ts'
 export { describeNewerFormat, refuseNewerFormat } from './stored-format.ts'
 export { syntaxHint, withSyntaxHint } from './syntax-hint.ts'
 export { attempt, hasErrorCode, ignoreAbsence, tolerate } from './tolerate.ts'
+export { DAY_MS, GIB, HOUR_MS, KIB, MIB, MINUTE_MS, MS_PER_SECOND, NS_PER_MS } from './units.ts'
 export { recordBusy, updateRecord } from './update-record.ts'
 export { utf8Length } from './utf8-length.ts'
 export { WaiterError, type WaiterErrorOptions } from './waiter-error.ts'

@@ -1,7 +1,6 @@
+import { PORT_MAX } from '@waiter/base'
 import { Option } from 'commander'
 import { collect, lazy, orFolderToken, seconds, type WaiterCommand, wholeNumber } from './add-command.ts'
-
-const PORT_MAX = 65_535
 
 export function addDeploy(program: WaiterCommand): void {
   const command = program

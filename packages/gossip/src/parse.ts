@@ -1,8 +1,8 @@
+import { PORT_MAX } from '@waiter/base'
 import type { Address, Claim, MemberId, MemberState } from './member.ts'
 
 const ID = /^[\x21-\x7e]{1,128}$/
 const ADDRESS = /^(?:\[[0-9A-Fa-f:.%\w]{2,64}\]|[\w.-]{1,253}):\d{1,5}$/
-const PORT_MAX = 65_535
 /**
  * The highest incarnation number that a message may carry. It is below the largest safe integer, so a member can always
  * raise its own incarnation above a received one.

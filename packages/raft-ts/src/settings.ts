@@ -1,4 +1,4 @@
-import { type Prng, WaiterError } from '@waiter/base'
+import { MIB, type Prng, WaiterError } from '@waiter/base'
 import type { Rules } from './rules.ts'
 import type { TraceEvent } from './trace.ts'
 import type { LogIndex, NodeId } from './types.ts'
@@ -92,17 +92,15 @@ export interface RaftOptions {
 export type Settings = Required<Omit<RaftOptions, 'rules' | 'trace' | 'applied' | 'electionBackoff' | 'silenceTicks'>> &
   Pick<RaftOptions, 'electionBackoff' | 'silenceTicks'>
 
-const MEBIBYTE = 1024 * 1024
-
 /** The defaults, in ticks. With the driver's ticks of 40 ms: heartbeat 40 ms, election 400–800 ms. */
 export const DEFAULTS: Omit<Settings, 'id' | 'random'> = {
   electionTicks: 10,
   heartbeatTicks: 1,
   preVote: true,
   checkQuorum: true,
-  maxMessageBytes: MEBIBYTE,
-  maxApplyBytes: MEBIBYTE,
-  maxUncommittedBytes: 64 * MEBIBYTE,
+  maxMessageBytes: MIB,
+  maxApplyBytes: MIB,
+  maxUncommittedBytes: 64 * MIB,
   maxInflightMessages: 256,
   maxInflightBytes: Number.POSITIVE_INFINITY,
   maxPendingReads: 4096,

@@ -4,14 +4,13 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs, utimes
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
-import { findDiskShortage, ignoreAbsence, type MeasureDisk, WaiterError } from '@waiter/base'
+import { findDiskShortage, ignoreAbsence, type MeasureDisk, MIB, WaiterError } from '@waiter/base'
 import { hashOf, type ReleaseId } from '@waiter/services/release-record'
 import { signArchive } from './download.ts'
 import { releaseUnavailable } from './errors.ts'
 import type { Bytes } from './read-archive.ts'
 import { toReleaseId } from './release-id.ts'
 
-const MIB = 1024 * 1024
 /** The free space is checked again after this many bytes, because others write to the disk too. */
 const CHECK_EVERY_BYTES = MIB
 /** A large archive is synced in steps, because one long sync would also delay the syncs of the Raft log. */

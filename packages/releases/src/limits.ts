@@ -1,5 +1,4 @@
-const MIB = 1024 * 1024
-const GIB = 1024 * MIB
+import { GIB, MIB } from '@waiter/base'
 
 /** The rules that an archive must keep. */
 export interface ArchiveLimits {

@@ -1,7 +1,5 @@
-import type { InstanceId } from '@waiter/base'
+import { type InstanceId, MINUTE_MS } from '@waiter/base'
 import type { StartFindings } from '@waiter/services'
-
-const MS_PER_MINUTE = 60_000
 
 export type ExpiryReason = 'flagged' | 'failing' | 'too-old'
 
@@ -48,7 +46,7 @@ export function decideExpired(input: DecideExpiredInput): ExpiredInstances {
 }
 
 function expiryOf(startedAtMs: number, instanceExpiryMins: number): number {
-  return instanceExpiryMins > 0 ? startedAtMs + instanceExpiryMins * MS_PER_MINUTE : Number.POSITIVE_INFINITY
+  return instanceExpiryMins > 0 ? startedAtMs + instanceExpiryMins * MINUTE_MS : Number.POSITIVE_INFINITY
 }
 
 function reasonOf(

@@ -1,5 +1,4 @@
-const MS_PER_MINUTE = 60_000
-const MS_PER_SECOND = 1000
+import { MINUTE_MS, MS_PER_SECOND } from '@waiter/base'
 
 /**
  * Whether to keep or delete a service. After `keep`, the caller decides again at `untilMs` or when an input changes.
@@ -45,7 +44,7 @@ export function decideIdle(input: DecideIdleInput): GarbageVerdict {
       'A newer version has replaced it, and what still ran there has had its time.',
     )
   }
-  const idleAtMs = idleTimeoutMins === 0 ? Number.POSITIVE_INFINITY : usage.lastUsedMs + idleTimeoutMins * MS_PER_MINUTE
+  const idleAtMs = idleTimeoutMins === 0 ? Number.POSITIVE_INFINITY : usage.lastUsedMs + idleTimeoutMins * MINUTE_MS
   if (stale !== undefined && stale.sinceMs + stale.keepMs <= idleAtMs)
     return verdict(
       stale.sinceMs + stale.keepMs,
@@ -84,7 +83,7 @@ export function decideBroken(input: DecideBrokenInput): GarbageVerdict {
   const { config } = input
   const isBroken = input.healthy === 0 && input.failedHosts > 0 && input.failedHosts >= config.minHosts
   if (!isBroken) return { kind: 'keep', untilMs: Number.POSITIVE_INFINITY }
-  const giveUpMs = input.unchangedSinceMs + input.gracePeriodSecs * MS_PER_SECOND + config.timeoutMins * MS_PER_MINUTE
+  const giveUpMs = input.unchangedSinceMs + input.gracePeriodSecs * MS_PER_SECOND + config.timeoutMins * MINUTE_MS
   return verdict(
     giveUpMs,
     input.nowMs,

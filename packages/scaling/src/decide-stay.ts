@@ -1,8 +1,7 @@
 /** The one rule for whether an instance that scaling no longer needs may stop (rules Y1 to Y6). */
-import type { Millis } from '@waiter/base'
+import { type Millis, MS_PER_SECOND } from '@waiter/base'
 import type { BusyCheck } from '@waiter/services'
 
-const MS_PER_SECOND = 1_000
 /** The pause between two busy checks of an instance, and the time-out of each. */
 export const BUSY_CHECK_MS = 5_000
 /** The statuses with which an application says that it is busy. Other failures may be mistakes, and are reported so. */

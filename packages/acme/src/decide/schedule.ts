@@ -1,10 +1,7 @@
 /** Decides when the leader orders, retries, renews and forgets a certificate. */
-import { type BackoffLimits, computeRetryMs, type Millis } from '@waiter/base'
+import { type BackoffLimits, computeRetryMs, DAY_MS, HOUR_MS, MINUTE_MS, type Millis } from '@waiter/base'
 import type { Admission, CertificateRecord, IssuedCertificate, Problem, StoredCertificate } from './records.ts'
 
-const MINUTE_MS = 60_000
-const HOUR_MS = 60 * MINUTE_MS
-const DAY_MS = 24 * HOUR_MS
 const WEEK_MS = 7 * DAY_MS
 
 /** The most attempts for one name in an hour. Let's Encrypt allows five failed validations. */

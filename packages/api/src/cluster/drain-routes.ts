@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { MS_PER_SECOND, WaiterError } from '@waiter/base'
 import { askRouters } from '@waiter/router'
 import { z } from 'zod'
 import { type ApiParts, leaderOf } from '../api-context.ts'
@@ -7,7 +7,6 @@ import { flag, integer, text } from '../contract/query.ts'
 
 const DRAIN_SECS_DEFAULT = 120
 const DRAIN_SECS_MAX = 86_400
-const MS_PER_SECOND = 1_000
 /** How long to wait for the node's workers to acknowledge a drain. They normally respond immediately. */
 const TELL_TIMEOUT_MS = 2_000
 

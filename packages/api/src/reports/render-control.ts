@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { MIB } from '@waiter/base'
 import type { ControlReport, InstanceCounts } from '@waiter/protocol'
 import type { Measures } from '@waiter/router'
 import { Page } from './prometheus-page.ts'
 
 /** How many services are rendered before yielding to the event loop. */
 const SERVICES_PER_PIECE = 16
-const BYTES_PER_MIB = 1024 * 1024
 
 /**
  * Yields the metrics of this node's control process. Only the leader reports cluster-wide metrics, so no series appears
@@ -68,7 +68,7 @@ function addInstanceFigures(page: Page, counts: InstanceCounts): void {
   page.addDurations('waiter_instance_start_seconds', startTimes, { service })
   page.add('waiter_service_bottleneck', counts.isAtBottleneck ? 1 : 0, { service })
   if (standby === undefined) return
-  page.add('waiter_standby_memory_bytes', standby.memMb * BYTES_PER_MIB, { service })
+  page.add('waiter_standby_memory_bytes', standby.memMb * MIB, { service })
   page.add('waiter_standby_seconds_total', standby.seconds, { service })
   page.add('waiter_standby_saved_starts_total', standby.savedStarts, { service })
 }

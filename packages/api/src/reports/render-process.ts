@@ -1,8 +1,7 @@
 import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
+import { MS_PER_SECOND } from '@waiter/base'
 import type { JsonObject } from '@waiter/services'
-
-const MS_PER_SECOND = 1_000
 
 /** Renders process metrics under the original Waiter's name (`jvm`), where a counterpart exists. */
 export function renderJvm(): JsonObject {

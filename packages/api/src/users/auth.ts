@@ -1,5 +1,5 @@
 import { type Identity, targetOf } from '@waiter/auth'
-import { WaiterError } from '@waiter/base'
+import { MS_PER_SECOND, WaiterError } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import { identityHeaders } from '@waiter/router'
 import { type Discovery, decideKeepAlive } from '@waiter/services'
@@ -8,7 +8,6 @@ import { type ApiCall, type ApiParts, addHeaders, answer, answerText, takenOver 
 import type { Endpoints } from '../contract/endpoint.ts'
 import { text } from '../contract/query.ts'
 
-const MS_PER_S = 1000
 const NOT_IMPLEMENTED = 501
 const FOUND = 302
 
@@ -48,7 +47,7 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
     call => {
       const known = parts.authentication.byCookie(call.env.exchange)
       return call.json({
-        'expires-at': known === undefined ? 0 : Math.floor(known.expiresAtMs / MS_PER_S),
+        'expires-at': known === undefined ? 0 : Math.floor(known.expiresAtMs / MS_PER_SECOND),
         principal: known?.identity.principal ?? null,
       })
     },

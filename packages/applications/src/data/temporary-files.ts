@@ -1,5 +1,5 @@
 // Hosts notice the files that an application writes to a place which does not last, and keep a record of them.
-import { type Millis, md5, quoteWord } from '@waiter/base'
+import { DAY_MS, type Millis, md5, quoteWord } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import {
   isKeepable,
@@ -14,7 +14,6 @@ import {
 import { isClearlyData, isCompiled, isDerived } from './file-worth.ts'
 import { splitAroundKept } from './written-files.ts'
 
-const DAY_MS = 86_400_000
 /** A place is forgotten when no instance has written to it for this long. */
 const PLACE_KEPT_MS = 30 * DAY_MS
 /** A record also has places that have been kept since. Beside them, it must show that more places are left than `keep` takes. */

@@ -1,4 +1,4 @@
-import type { Millis } from '@waiter/base'
+import { MINUTE_MS, type Millis } from '@waiter/base'
 import {
   type CallRecord,
   type EntryRecord,
@@ -9,7 +9,6 @@ import {
 } from '@waiter/services'
 import { type NextTime, timesOf } from './cron-times.ts'
 
-const MINUTE_MS = 60_000
 /** A call that would be later than this is skipped. */
 const CALL_LATE_MS_MAX = 60 * MINUTE_MS
 /** A clock that goes back by more than this has been corrected, so the schedule continues from the new time. */

@@ -1,10 +1,10 @@
 import { createHmac, randomUUID } from 'node:crypto'
+import { MS_PER_SECOND } from '@waiter/base'
 import { SECRET_ALGORITHMS } from '../web-token/algorithms.ts'
 import type { ProviderFeatures } from '../web-token/provider-endpoints.ts'
 
 const ASSERTION_TYPE = 'urn:ietf:params:oauth:client-assertion-type:jwt-bearer'
 const ASSERTION_SECS = 60
-const MS_PER_S = 1_000
 
 /** A method of authenticating the client to the provider (OpenID Connect Core §9). */
 export interface ClientCredentials {
@@ -65,7 +65,7 @@ function signAssertion(
     'HS256',
     'sha256',
   ]
-  const iat = Math.floor(nowMs / MS_PER_S)
+  const iat = Math.floor(nowMs / MS_PER_SECOND)
   const claims = { iss: id, sub: id, aud: tokenUri, jti: randomUUID(), iat, exp: iat + ASSERTION_SECS }
   const text = [{ alg }, claims].map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
   const signature = createHmac(digest, secret).update(text).digest('base64url')

@@ -1,4 +1,4 @@
-import { err, type Logger, ok, type Result } from '@waiter/base'
+import { err, type Logger, MS_PER_SECOND, ok, type Result } from '@waiter/base'
 import type { JWTPayload, JWTVerifyOptions } from 'jose'
 import { decodeProtectedHeader } from 'jose/decode/protected_header'
 import * as errors from 'jose/errors'
@@ -16,7 +16,6 @@ import {
   type VerifiedToken,
 } from '../web-token/verify-token.ts'
 
-const MS_PER_S = 1_000
 const ENCRYPTED_PARTS = 5
 
 export interface IdTokenRules extends TokenRules {
@@ -72,7 +71,7 @@ export class IdTokens {
     if (fault !== undefined) return err(fault)
     const principal = await this.#findName(claims, login)
     if (!principal.ok) return principal
-    const expiresAtMs = Math.min(Number(claims.exp) * MS_PER_S, nowMs() + this.#rules.expiryMsMax)
+    const expiresAtMs = Math.min(Number(claims.exp) * MS_PER_SECOND, nowMs() + this.#rules.expiryMsMax)
     return ok({ principal: principal.value, token, expiresAtMs })
   }
 
@@ -139,7 +138,7 @@ export class IdTokens {
     const options = {
       ...required,
       algorithms: this.#acceptedAlgorithms(offered ?? []),
-      clockTolerance: this.#rules.clockSkewMs / MS_PER_S,
+      clockTolerance: this.#rules.clockSkewMs / MS_PER_SECOND,
       currentDate: new Date(this.#parts.nowMs()),
     }
     try {

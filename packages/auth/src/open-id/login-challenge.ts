@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { err, ok, type Result } from '@waiter/base'
+import { err, MS_PER_SECOND, ok, type Result } from '@waiter/base'
 import { findCookie } from '@waiter/services'
 import { SAME_SITE, type SameSite } from '../auth-cookies.ts'
 import { localPath } from '../http/own-targets.ts'
@@ -15,7 +15,6 @@ const ID_BYTES = 16
 const ID = /^[0-9a-f]{32}$/
 /** A longer URL is not restored after the login: the user lands on the service's root page. */
 const TARGET_CHARS_MAX = 1_500
-const MS_PER_S = 1_000
 
 export interface ChallengeOptions {
   readonly secrets: readonly string[]
@@ -62,7 +61,7 @@ export class LoginChallenges {
     const id = randomBytes(ID_BYTES).toString('hex')
     const [verifier, nonce] = [randomSecret(), randomSecret()]
     const target = begun.target.length > TARGET_CHARS_MAX ? '/' : begun.target
-    const expiresAtMs = this.#options.nowMs() + this.#options.maxAgeSecs * MS_PER_S
+    const expiresAtMs = this.#options.nowMs() + this.#options.maxAgeSecs * MS_PER_SECOND
     const cookie = this.#cookies.seal([verifier, nonce, expiresAtMs], contextOf(id, begun.authority))
     return {
       state: this.#states.seal([id, begun.mode, target], begun.authority),

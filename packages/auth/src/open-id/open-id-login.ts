@@ -1,4 +1,4 @@
-import { err, ok, type Result } from '@waiter/base'
+import { err, MS_PER_SECOND, ok, type Result } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { redirectToHttps } from '@waiter/services'
 import type { AuthCookies, SameSite } from '../auth-cookies.ts'
@@ -19,7 +19,6 @@ import { ProviderClient, type ProviderClientOptions } from './provider-client.ts
 
 export const CALLBACK_PATH = '/oidc/v1/callback'
 const CODE_CHARS_MAX = 16_384
-const MS_PER_S = 1_000
 /** The format of a provider's error code (RFC 6749 §4.1.2.1). */
 const PROVIDER_ERROR = /^[a-z_]{1,64}$/
 const NO_STORE: readonly HeaderPair[] = [
@@ -224,7 +223,7 @@ export class OpenIdLogin {
 
   #logIn(token: VerifiedToken, challenge: LoginChallenge, host: string): Result<CompletedLogin, RequestError> {
     const { cookies, sameSite, strictOffsetSecs, nowMs } = this.#options
-    const tokenSecs = Math.floor((token.expiresAtMs - nowMs()) / MS_PER_S) - strictOffsetSecs
+    const tokenSecs = Math.floor((token.expiresAtMs - nowMs()) / MS_PER_SECOND) - strictOffsetSecs
     if (challenge.mode === 'strict' && tokenSecs <= 0) return err(noToken('the token is about to expire'))
     const login = {
       principal: token.principal,

@@ -1,4 +1,4 @@
-import { err, ok, type Result } from '@waiter/base'
+import { err, MS_PER_SECOND, ok, type Result } from '@waiter/base'
 import type { JWTPayload } from 'jose'
 import * as errors from 'jose/errors'
 import { jwtVerify } from 'jose/jwt/verify'
@@ -10,7 +10,6 @@ import { compile, createUserNamings, type UserNameRules } from './user-name.ts'
 export const TOKEN_CHARS_MAX = 8_192
 /** The `typ` of a generic JWT. Such a token may also omit `typ` (RFC 7519 §5.1). */
 const PLAIN_TYPE = 'application/jwt'
-const MS_PER_S = 1_000
 
 /** The rules that a web token must meet to be accepted. */
 export interface TokenRules extends UserNameRules {
@@ -73,7 +72,7 @@ export function createTokenVerifier(
       const verified = await jwtVerify(token, header => findKey(keys, header), {
         algorithms: [...rules.algorithms],
         audience: typeof audience === 'string' ? audience : [...audience],
-        clockTolerance: rules.clockSkewMs / MS_PER_S,
+        clockTolerance: rules.clockSkewMs / MS_PER_SECOND,
         currentDate: new Date(nowMs()),
         requiredClaims: ['exp', 'iss', 'sub'],
       })
@@ -84,7 +83,7 @@ export function createTokenVerifier(
     }
     if (!isType(type, wantedType)) return refuse('the token is of another type')
     if (!isIssuer(claims.iss)) return refuse('the issuer of the token is not known')
-    const expiresAtMs = Number(claims.exp) * MS_PER_S
+    const expiresAtMs = Number(claims.exp) * MS_PER_SECOND
     if (expiresAtMs > nowMs() + rules.expiryMsMax + rules.clockSkewMs) return refuse('the token lasts too long', true)
     if (typeof claims.sub !== 'string' || claims.sub.trim() === '') return refuse('the token has no subject')
     const name = namings.map(nameUser => nameUser(claims)).reduce((best, next) => (best.kind === 'named' ? best : next))

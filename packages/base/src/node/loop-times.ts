@@ -1,6 +1,5 @@
 import { openSync, readSync } from 'node:fs'
-
-const NS_PER_MS = 1e6
+import { NS_PER_MS } from '../units.ts'
 
 /** How the main thread has spent its time. Each value only grows. */
 export interface LoopTimes {

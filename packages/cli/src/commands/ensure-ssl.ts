@@ -1,10 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { connect } from 'node:tls'
-import { printable } from '@waiter/base'
+import { MS_PER_SECOND, printable } from '@waiter/base'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 
-const MS_PER_S = 1_000
 const RETRY_MS = 1_000
 
 export interface EnsureSslOptions {
@@ -14,7 +13,7 @@ export interface EnsureSslOptions {
 
 /** `waiter ensure-ssl TOKEN`: checks that the token's host serves TLS with a trusted certificate for its name. */
 export async function ensureSsl({ io }: CommandContext, token: string, options: EnsureSslOptions): Promise<number> {
-  const problem = await shakeHands(token, options.port, options.timeout * MS_PER_S)
+  const problem = await shakeHands(token, options.port, options.timeout * MS_PER_SECOND)
   if (problem !== undefined) throw cliError('notDone', `no TLS with ${token}:${options.port}: ${problem}`)
   io.out(printable(`Successfully connected: TLS with ${token}:${options.port} works.`))
   return EXIT.ok
@@ -22,7 +21,7 @@ export async function ensureSsl({ io }: CommandContext, token: string, options: 
 
 /** Retries the TLS check until it succeeds or times out. */
 export async function waitForSsl(context: CommandContext, token: string, options: EnsureSslOptions): Promise<number> {
-  const deadlineMs = performance.now() + options.timeout * MS_PER_S
+  const deadlineMs = performance.now() + options.timeout * MS_PER_SECOND
   for (;;) {
     const leftMs = Math.max(1, deadlineMs - performance.now())
     const problem = await shakeHands(token, options.port, leftMs)

@@ -1,10 +1,8 @@
-import { printable } from '@waiter/base'
+import { MS_PER_SECOND, printable } from '@waiter/base'
 import type { CommandContext } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import { textOf } from '../http/waiter-api.ts'
 import { chooseInstance } from './choose-instance.ts'
-
-const MS_PER_S = 1_000
 
 export interface SignalOptions {
   readonly serviceId?: boolean
@@ -32,7 +30,7 @@ export async function signalInstance(
     instanceId: textOf(instance, 'id'),
     kind,
     isForced: options.force === true,
-    timeoutMs: options.timeout === undefined ? undefined : options.timeout * MS_PER_S,
+    timeoutMs: options.timeout === undefined ? undefined : options.timeout * MS_PER_SECOND,
   })
   if (isDone) context.io.out(printable(`Successfully signalled an instance in ${api.cluster.name}: ${message}`))
   else context.io.err(`waiter: ${message}`)

@@ -1,4 +1,4 @@
-import { printable } from '@waiter/base'
+import { MS_PER_SECOND, printable } from '@waiter/base'
 import { cliError } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { type Json, numberOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
@@ -8,8 +8,6 @@ import { renderAge } from '../output/format.ts'
 import { renderFields } from '../output/table.ts'
 import { tryEach } from './all-clusters.ts'
 import { confirmEach } from './confirm.ts'
-
-const MS_PER_S = 1000
 
 export interface KillOrder {
   /** The token or service id that the user named. */
@@ -42,7 +40,7 @@ export async function killServices(
     )
   }
   const results = await tryEach(io, chosen, async ({ api, serviceId }) => {
-    const answer = await api.killService(serviceId, timeout * MS_PER_S)
+    const answer = await api.killService(serviceId, timeout * MS_PER_SECOND)
     const isAgreed = answer === undefined || answer['routers-agree'] === true
     if (answer === undefined) io.out(printable(`Service ${serviceId} is already Inactive in ${labelOf(api.cluster)}.`))
     else if (isAgreed) io.out(printable(`Successfully killed ${serviceId} in ${labelOf(api.cluster)}.`))

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { printable } from '@waiter/base'
+import { MS_PER_SECOND, printable } from '@waiter/base'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import { hasTimedOut, isAnswered, renderFailure } from '../http/ping-answer.ts'
@@ -18,7 +18,6 @@ export interface PingOptions extends FormatOptions, AllClustersOptions, AsMeOpti
   readonly wait: boolean
 }
 
-const MS_PER_S = 1000
 /** The seconds that a ping waits even with `--no-wait`, so that a service with a broken command has time to fail. */
 const NO_WAIT_S = 5
 const POLL_MS = 500
@@ -77,7 +76,7 @@ async function pingOne(
   const what = `${found.kind} ${found.kind === 'token' ? found.token : found.serviceId} in ${labelOf(api.cluster)}`
   io.out(`Pinging ${what} …`)
   const deadlineMs =
-    performance.now() + (options.wait ? options.timeout : Math.min(options.timeout, NO_WAIT_S)) * MS_PER_S
+    performance.now() + (options.wait ? options.timeout : Math.min(options.timeout, NO_WAIT_S)) * MS_PER_SECOND
   const pinged = new AbortController()
   void tellProgress(io, found, pinged.signal)
   const answer = await sendPing(found, deadlineMs, options).finally(() => pinged.abort())

@@ -1,4 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
+import { MS_PER_SECOND } from '@waiter/base'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
@@ -7,7 +8,6 @@ import type { AsMeOptions } from '../lookup/owners-service.ts'
 import { waitForSsl } from './ensure-ssl.ts'
 import { pingAll, skipForeignCopies } from './ping.ts'
 
-const MS_PER_S = 1_000
 const POLL_MS = 2_000
 
 export interface ReadyOptions extends AsMeOptions {
@@ -39,7 +39,7 @@ export async function ready(context: CommandContext, token: string, options: Rea
 async function waitForExpected(api: WaiterApi, token: string, options: ReadyOptions): Promise<boolean> {
   const { image, version, pingTimeout } = options
   const expected = Object.entries({ image, version }).filter((pair): pair is [string, string] => pair[1] !== undefined)
-  const deadlineMs = performance.now() + pingTimeout * MS_PER_S
+  const deadlineMs = performance.now() + pingTimeout * MS_PER_SECOND
   for (let hasWaited = false; ; hasWaited = true) {
     const service = chooseService(await api.listServicesOf(token), token)
     const description = objectOf(service ?? {}, 'service-description')

@@ -1,3 +1,4 @@
+import { MS_PER_SECOND } from '@waiter/base'
 import { cliError } from '../errors.ts'
 import { type CliConfig, type Cluster, type Credentials, type HttpSettings, LOCAL_URL } from './cluster.ts'
 import { parseClusterUrl } from './cluster-url.ts'
@@ -5,7 +6,6 @@ import { type ConfigIo, readConfigFiles } from './config-files.ts'
 import type { AuthSection, ConfigFile } from './config-schema.ts'
 import { readLogins } from './logins.ts'
 
-const MS_PER_S = 1000
 /**
  * The highest retry count that a user may configure. The delay doubles with each retry, so ten already take over three
  * minutes.
@@ -39,7 +39,7 @@ export async function loadConfig(wanted: string | undefined, io: ConfigIo): Prom
 }
 
 function toHttp(http: ConfigFile['http']): HttpSettings {
-  const toMs = (seconds: number | undefined) => seconds && Math.min(seconds, TIMEOUT_S_MAX) * MS_PER_S
+  const toMs = (seconds: number | undefined) => seconds && Math.min(seconds, TIMEOUT_S_MAX) * MS_PER_SECOND
   return {
     retries: Math.min(http?.retries ?? HTTP_DEFAULTS.retries, RETRIES_MAX),
     connectTimeoutMs: toMs(http?.['connect-timeout']) ?? HTTP_DEFAULTS.connectTimeoutMs,

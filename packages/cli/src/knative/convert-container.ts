@@ -1,9 +1,9 @@
+import { MIB } from '@waiter/base'
 import { type JsonObject, parseQuantity } from '@waiter/services'
 import { type ConvertedEnv, convertEnv, noteKnativeReferences } from './convert-env.ts'
 import type { Fields } from './fields.ts'
 
 const GPU = 'nvidia.com/gpu'
-const MIB = 2 ** 20
 const MILLICPUS = 1000
 /** The CPUs and the memory (in MiB) that a token gets if the container has no resource requests. */
 const CPUS_DEFAULT = 0.1

@@ -1,8 +1,8 @@
 /** The budget for standby of a new installation, and the limits that keep one user from taking the whole server. */
 import { statfsSync } from 'node:fs'
 import { totalmem } from 'node:os'
+import { MIB } from '@waiter/base'
 
-const MIB = 1024 * 1024
 /** `waiter deploy` gives a service up to this many MiB, so a quota on a small machine still allows one. */
 const QUOTA_MB_MIN = 1_024
 const PIDS = { min: 2_048, max: 16_384 }

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { printable } from '@waiter/base'
+import { MS_PER_SECOND, printable } from '@waiter/base'
 import { askAll, type ClusterAnswer, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
@@ -25,7 +25,6 @@ type Query = Parameters<typeof ask>[2]
  * nothing needs restoring after Ctrl-C.
  */
 const REDRAW = '\u001b[H\u001b[J'
-const MS_PER_SECOND = 1_000
 const SUGGESTIONS_MAX = 3
 /** A terminal shows this many rows, and counts the rest. Piped output has all. */
 const TERMINAL_ROWS_MAX = 1_000

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { Backoff, type BackoffLimits, printable, WaiterError, withoutTerminalCodes } from '@waiter/base'
+import { Backoff, type BackoffLimits, MS_PER_SECOND, printable, WaiterError, withoutTerminalCodes } from '@waiter/base'
 import type { Deployment, DeploymentReport } from '@waiter/status'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -41,7 +41,6 @@ export interface Outcome extends Partial<Omit<DeploymentReport, 'state'>> {
 const TIMEOUT_S = 300
 /** The leader amends a token at once, or not at all if the new version has written the files itself. */
 const AMENDMENT_S = 1.5
-const MS_PER_SECOND = 1_000
 /** The pause between two calls doubles up to the maximum. */
 const POLLING: BackoffLimits = { firstMs: 50, maxMs: 500 }
 /**

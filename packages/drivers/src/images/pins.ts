@@ -1,6 +1,6 @@
 // A pin is an image's name with a digest, such as `nginx:stable@sha256:…`. The store has the pins of each service, so
 // that a version runs one image even if its tag moves. Pods and the containers of Waiter's hosts share these rules.
-import type { Millis, ServiceId } from '@waiter/base'
+import { DAY_MS, type Millis, type ServiceId } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 
 /**
@@ -8,7 +8,6 @@ import { STORE_PREFIXES } from '@waiter/services'
  * 100,000 sleeping tokens and recent former versions. A record takes about 600 bytes in the leader.
  */
 export const PIN_RECORDS_MAX = 150_000
-const DAY_MS = 86_400_000
 /** A record is deleted when its service has not existed for this long. */
 export const PIN_UNUSED_MS_MAX: number = 365 * DAY_MS
 

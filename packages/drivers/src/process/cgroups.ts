@@ -2,13 +2,11 @@ import { createHash } from 'node:crypto'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Logger } from '@waiter/base'
+import { type Logger, MIB } from '@waiter/base'
 import type { UserIdentity } from './accounts.ts'
 import { CGROUP_PREFIX, Cgroup } from './cgroup.ts'
 import { type CgroupPlace, readCgroupFacts } from './cgroup-place.ts'
 import { findCpuPlace, findFolder, listFolders, ServiceCgroups } from './cpu/service-cgroups.ts'
-
-const BYTES_PER_MIB = 1024 * 1024
 
 /** Creates the cgroups for the instances of one data directory. */
 export class Cgroups {
@@ -63,7 +61,7 @@ export class Cgroups {
     return Cgroup.create(
       join(this.version === 2 && service !== undefined ? service : this.#folder, this.#prefix + name),
       this.version,
-      Math.ceil(limitMb * BYTES_PER_MIB),
+      Math.ceil(limitMb * MIB),
       owner,
     )
   }

@@ -1,8 +1,7 @@
 import { freemem, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
+import { MIB } from '@waiter/base'
 import { type CgroupFacts, locateCgroup } from './cgroup-place.ts'
-
-const BYTES_PER_MIB = 1024 * 1024
 
 /** The memory of this machine, or of the cgroup that Waiter runs in if that has less left. */
 export interface HostMemory {
@@ -37,5 +36,5 @@ export function readHostMemory(
     available = Math.min(available, limit - Number(facts.read(join(at, files.use)) ?? 0) + cache)
   }
   const stalledPercent = Number(/^some avg10=([\d.]+)/m.exec(facts.read('/proc/pressure/memory') ?? '')?.[1] ?? 0)
-  return { totalMb: total / BYTES_PER_MIB, availableMb: available / BYTES_PER_MIB, stalledShare: stalledPercent / 100 }
+  return { totalMb: total / MIB, availableMb: available / MIB, stalledShare: stalledPercent / 100 }
 }

@@ -1,10 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { CancelTimer, Clock, Logger, Millis } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, MIB, type Millis } from '@waiter/base'
 import type { StandbyNote, StandbyRecord } from '@waiter/schedulers'
 import type { HostMemory } from './host-memory.ts'
 import type { Instance } from './instance.ts'
 
-const BYTES_PER_MIB = 1024 * 1024
 /** How often the host's free memory is checked while any instance is on standby. */
 const CHECK_MS = 1_000
 const MEASURE_MS = 10_000
@@ -60,7 +59,7 @@ export class HostStandby {
     }
     const bytes = await instance.workload.readMemoryBytes()
     if (bytes === null || !instance.isActive || this.#isStopped) return false
-    instance.setStandby({ note, place: 'this host', memMb: Math.ceil(bytes / BYTES_PER_MIB) })
+    instance.setStandby({ note, place: 'this host', memMb: Math.ceil(bytes / MIB) })
     this.follow(instance)
     this.checkMemory()
     return true
@@ -123,7 +122,7 @@ export class HostStandby {
     // Measuring memory is expensive, and an instance that has not run cannot have grown.
     const bytes = cpuMs !== null && cpuMs === meter.cpuMs ? null : await instance.workload.readMemoryBytes()
     if (this.#meters.get(instance) !== meter) return
-    const memory = bytes === null ? {} : { memMb: Math.ceil(bytes / BYTES_PER_MIB) }
+    const memory = bytes === null ? {} : { memMb: Math.ceil(bytes / MIB) }
     const cpus = noteCpu(meter, cpuMs, nowMs)
     this.#change(instance, report => ({ ...report, ...memory, ...(cpus !== undefined && { cpus }) }))
   }

@@ -1,11 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, MIB, type Millis, momentOf } from '@waiter/base'
 import { type InstanceRecord, type ServiceUsage, UsageTotals } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import type { UsageReading } from './usage-meter.ts'
 import type { Workload } from './workload.ts'
 
-const BYTES_PER_MIB = 1024 * 1024
 /** A new instance is measured at these ages, so that it is not missed if it exits before the leader asks. */
 const EARLY_AGES_MS = [2_000, 8_000]
 /** The limits of one report. The instances that are left out come first in the next one. */
@@ -60,7 +59,7 @@ export class HostUsage {
   finish(instance: MeasuredInstance, memMb: number): void {
     const account = this.#accounts.get(instance)
     if (account === undefined) return
-    const bytes = memMb * BYTES_PER_MIB
+    const bytes = memMb * MIB
     if (instance.record.flags.includes('memory-limit-exceeded'))
       this.#count(instance, account, { memBytes: bytes, peakBytes: bytes, cpuMs: account.counted?.cpuMs ?? 0 })
     for (const cancel of account.cancelEarly) cancel()
@@ -112,8 +111,8 @@ export class HostUsage {
       measuredMs,
       cpuMs: account.counted.cpuMs - counted.cpuMs,
       cpuWaitMs: cpuWaitMs - counted.cpuWaitMs,
-      memMbMs: (measuredMs * reading.memBytes) / BYTES_PER_MIB,
-      peakMemMb: reading.peakBytes / BYTES_PER_MIB,
+      memMbMs: (measuredMs * reading.memBytes) / MIB,
+      peakMemMb: reading.peakBytes / MIB,
     })
   }
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, MIB, type Millis, momentOf } from '@waiter/base'
 import type { InstanceRecord, StandbyRecord } from '@waiter/schedulers'
 import {
   computeStopGraceMs,
@@ -74,7 +74,6 @@ export interface InstanceSetup {
   readonly findChangedData?: StartAdditions['findChangedData']
 }
 
-const BYTES_PER_MIB = 1024 * 1024
 const NO_WORDS: LastWords = { stderrTail: '' }
 
 /** Manages the health checks, the record and the termination of one instance, which is a process or a container. */
@@ -184,8 +183,8 @@ export class Instance {
   noteMemory(usedBytes: number): void {
     const limitMb = this.setup.definition.effective.mem
     if (this.#ending !== null || this.#context.isClosed()) return
-    if (!this.memoryGrowth.observe(usedBytes, limitMb * BYTES_PER_MIB, this.healthyMs)) return
-    this.record = { ...this.record, nearMemory: { usedMb: Math.ceil(usedBytes / BYTES_PER_MIB), limitMb } }
+    if (!this.memoryGrowth.observe(usedBytes, limitMb * MIB, this.healthyMs)) return
+    this.record = { ...this.record, nearMemory: { usedMb: Math.ceil(usedBytes / MIB), limitMb } }
     this.#context.onChange(this)
   }
 

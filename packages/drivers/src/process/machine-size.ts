@@ -1,15 +1,14 @@
 import { availableParallelism, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
+import { MIB } from '@waiter/base'
 import type { HostCapacity } from '@waiter/schedulers'
 import { type CgroupFacts, locateCgroup, readCgroupFacts } from './cgroup-place.ts'
-
-const BYTES_PER_MIB = 1024 * 1024
 
 /** The resources that this process may use. In a container they are less than the machine has. */
 export function readMachineSize(facts: CgroupFacts = readCgroupFacts()): HostCapacity {
   return {
     cpus: Math.min(availableParallelism(), ...findCpuLimits(facts)),
-    memMb: Math.min(totalmem(), ...findMemoryLimits(facts)) / BYTES_PER_MIB,
+    memMb: Math.min(totalmem(), ...findMemoryLimits(facts)) / MIB,
   }
 }
 

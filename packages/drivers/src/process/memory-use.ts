@@ -1,9 +1,8 @@
 import { readFile } from 'node:fs/promises'
-import type { Millis } from '@waiter/base'
+import { KIB, type Millis } from '@waiter/base'
 import type { Cgroup } from './cgroup.ts'
 import { hasProcess, type ProcessEntry, type ProcessStat } from './process-table.ts'
 
-const BYTES_PER_KIB = 1024
 /**
  * How long an exact measurement of an instance's memory is reused. It is expensive, and shared memory changes slowly.
  */
@@ -27,7 +26,7 @@ export function parseOwnBytes(smapsRollup: string): number {
   const own = [...smapsRollup.matchAll(OWN_KIB)]
   for (const [, text] of own) kib += Number(text)
   if (!smapsRollup.includes('\nPss_Anon:')) kib += Number(ALL_KIB.exec(smapsRollup)?.[1] ?? 0)
-  return kib * BYTES_PER_KIB
+  return kib * KIB
 }
 
 /** Detects when the processes of one instance together exceed its memory limit. */

@@ -1,4 +1,4 @@
-import { alignPause, type CancelTimer, type ServiceId } from '@waiter/base'
+import { alignPause, type CancelTimer, MIB, type ServiceId } from '@waiter/base'
 import { removeForgottenDirectories } from './adopt.ts'
 import { HeavyUsers } from './cpu/heavy-users.ts'
 import type { Instance, InstanceContext } from './instance.ts'
@@ -35,7 +35,6 @@ const ROUND_INTERVAL_MS_MAX = 30_000
 /** If somebody deletes the rules that close the ports of instances, they return after this time. */
 const FILTER_RENEWAL_MS = 10_000
 const MICROSECONDS_PER_MS = 1_000
-const BYTES_PER_MIB = 1024 * 1024
 
 export interface PeriodicCheckOptions {
   readonly context: InstanceContext
@@ -178,7 +177,7 @@ async function checkProcesses(checks: PeriodicCheckOptions, outputs: OutputWatch
     processes.checkAlive(snapshot.get(processes.stored.pid))
     const entries = entriesByTree.get(processes.tree) ?? []
     outputs.note(instance, entries)
-    const limitBytes = instance.setup.definition.effective.mem * BYTES_PER_MIB
+    const limitBytes = instance.setup.definition.effective.mem * MIB
     const usedBytes = await processes.memory.findOveruse(async () => entries, limitBytes, clock.nowMs())
     if (usedBytes !== null) instance.endForMemory(usedBytes)
     else await watchGrowth(instance, entries)

@@ -1,3 +1,4 @@
+import { MIB } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import { type Cgroup, readCgroupMemory } from './cgroup.ts'
@@ -17,7 +18,6 @@ import { stopTree } from './stop-tree.ts'
 import { type PendingReading, readLiveProcesses, UsageMeter } from './usage-meter.ts'
 import { describeOveruse, type ProbedHosts, type Workload, type WorkloadObserver } from './workload.ts'
 
-const BYTES_PER_MIB = 1024 * 1024
 const MS_PER_TICK = 10
 const LOOPBACK = ['127.0.0.1', '::1']
 
@@ -181,7 +181,7 @@ export class ProcessWorkload implements Workload {
     if (this.#hasExited || this.#context.isClosed()) return
     this.#hasExited = true
     this.#exited.resolve()
-    const overuseBytes = this.memory.findKill(this.#memMb * BYTES_PER_MIB)
+    const overuseBytes = this.memory.findKill(this.#memMb * MIB)
     const ending = overuseBytes === null ? undefined : describeOveruse(overuseBytes, this.#memMb)
     this.#observer?.onExit({ ...exit, ending })
   }

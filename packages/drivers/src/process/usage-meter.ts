@@ -1,10 +1,10 @@
+import { KIB } from '@waiter/base'
 import type { CgroupMemory } from './cgroup.ts'
 import { readCpuWaitMs } from './cpu/cpu-activity.ts'
 import { readKernelFile } from './kernel-file.ts'
 import { sumOwnBytes } from './memory-use.ts'
 import { type ProcessStat, readStat } from './process-table.ts'
 
-const BYTES_PER_KIB = 1024
 const MS_PER_TICK = 10
 /** The share that processes have in common is measured again when their memory has changed by this fraction. */
 const SHARED_AGAIN_PART = 0.1
@@ -111,5 +111,5 @@ function readStatuses(processes: readonly ProcessStat[]): { readonly ownBytes: n
     const [, peakKib = 0, residentKib = 0] = RESIDENT_KIB.exec(status) ?? []
     fallKib = Math.max(fallKib, Number(peakKib) - Number(residentKib))
   }
-  return { ownBytes: ownKib * BYTES_PER_KIB, fallBytes: fallKib * BYTES_PER_KIB }
+  return { ownBytes: ownKib * KIB, fallBytes: fallKib * KIB }
 }

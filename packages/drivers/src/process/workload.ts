@@ -1,3 +1,4 @@
+import { MIB } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { Ending as PlatformEnding } from '@waiter/schedulers/driver'
 import type { StartFindings } from '@waiter/services'
@@ -7,8 +8,6 @@ import type { PortGuard } from './port-guard.ts'
 import type { Exit } from './spawn/spawn-shell.ts'
 import type { StoredInstance } from './state-files.ts'
 import type { PendingReading } from './usage-meter.ts'
-
-const BYTES_PER_MIB = 1024 * 1024
 
 /** How an instance ends. */
 export interface Ending extends Pick<PlatformEnding, 'state' | 'message' | 'endCause' | 'flags'> {
@@ -84,7 +83,7 @@ export interface Workload {
 }
 
 export function describeOveruse(usedBytes: number, limitMb: number): Ending {
-  const memory = { usedMb: Math.ceil(usedBytes / BYTES_PER_MIB), limitMb }
+  const memory = { usedMb: Math.ceil(usedBytes / MIB), limitMb }
   return {
     state: 'failed',
     message: 'Exceeded allocated memory usage',

@@ -1,17 +1,16 @@
-import { WaiterError } from '@waiter/base'
+import { MIB, WaiterError } from '@waiter/base'
 import type { TaskEnd } from '@waiter/services'
 
 const EXIT_NOT_FOUND = 127
-const BYTES_PER_MIB = 1024 * 1024
 /** A build that prints more than this is stopped. */
-export const BUILD_OUTPUT_BYTES_MAX: number = 16 * BYTES_PER_MIB
+export const BUILD_OUTPUT_BYTES_MAX: number = 16 * MIB
 
 export function buildFailed(message: string, details: { readonly exitCode?: number } = {}): WaiterError {
   return new WaiterError(message, { code: 'WTR_BUILD_FAILED', status: 422, details })
 }
 
 export function describeFlood(): WaiterError {
-  return buildFailed(`The build printed more than ${BUILD_OUTPUT_BYTES_MAX / BYTES_PER_MIB} MiB. Make it less verbose.`)
+  return buildFailed(`The build printed more than ${BUILD_OUTPUT_BYTES_MAX / MIB} MiB. Make it less verbose.`)
 }
 
 export function describeTimeout(buildMsMax: number): WaiterError {

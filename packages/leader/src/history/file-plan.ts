@@ -1,9 +1,6 @@
 /** Decides, from their names alone, which history files count and which are merged. Files never change. */
-import type { Millis } from '@waiter/base'
+import { HOUR_MS, MINUTE_MS, type Millis } from '@waiter/base'
 import { floorTo, INTERVAL_MS } from './row.ts'
-
-const MINUTE_MS = 60_000
-const HOUR_MS = 60 * MINUTE_MS
 
 export const HISTORY_LIMITS: { readonly days: number; readonly bytes: number; readonly files: number } = {
   days: 7,

@@ -1,4 +1,4 @@
-import { type RouterId, WaiterError } from '@waiter/base'
+import { MS_PER_SECOND, type RouterId, WaiterError } from '@waiter/base'
 import { decideBroken, decideIdle } from '@waiter/scaling'
 import { SMALL_LACK_TURNS } from '@waiter/slots'
 import type { DirectoryHandovers } from '../locks/directory-handovers.ts'
@@ -21,7 +21,6 @@ import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
 import type { SuccessionController } from '../versions/succession-controller.ts'
 
-const MS_PER_SECOND = 1_000
 /** The retry delay after the scheduler has refused a service. */
 const REFUSED_RETRY_MS = 5_000
 /**

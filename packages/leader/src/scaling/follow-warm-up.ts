@@ -1,7 +1,6 @@
-import type { Millis } from '@waiter/base'
+import { type Millis, MS_PER_SECOND } from '@waiter/base'
 import type { ManagedService } from '../services/managed-service.ts'
 
-const MS_PER_SECOND = 1_000
 /** The status speaks of the requests of this time. */
 const RECENT_MS = 60_000
 

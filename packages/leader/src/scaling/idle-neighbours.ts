@@ -1,10 +1,9 @@
 /** Finds the idle services that stop early when a full platform has no room for a service with waiting requests. */
-import type { Millis } from '@waiter/base'
+import { type Millis, MS_PER_SECOND } from '@waiter/base'
 import { TURN_TIMES, turnMsOf } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
 
 const NEIGHBOURS_MAX = 32
-const MS_PER_SECOND = 1_000
 
 export function hasDemand(service: ManagedService, nowMs: Millis): boolean {
   const { needs, loads } = service

@@ -1,9 +1,7 @@
-import type { Millis, Writable } from '@waiter/base'
+import { type Millis, MS_PER_SECOND, type Writable } from '@waiter/base'
 import { Budget, type CapacityConfig, quotaOf, ServiceActivity, type TurnClaim } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
 import { countClaimed, countRunning, priorityOf } from './share-inputs.ts'
-
-const MS_PER_SECOND = 1_000
 
 /** One service's claim on the configured capacity, and the share that it was last given. */
 export class ShareAccount implements TurnClaim {

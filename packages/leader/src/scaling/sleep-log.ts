@@ -1,11 +1,10 @@
-import type { Millis, ServiceId } from '@waiter/base'
+import { type Millis, MS_PER_SECOND, type ServiceId } from '@waiter/base'
 import type { StandbyCounts } from '@waiter/protocol'
 import { NO_SLEEPS, recordSleep, type SleepHistory } from '@waiter/scaling'
 import { SparingMap } from '../state/sparing-map.ts'
 
 /** The limit on services whose sleeps are remembered. The oldest that is not on standby is dropped first. */
 export const SLEEP_LOGS_MAX = 10_000
-const MS_PER_SECOND = 1_000
 
 interface Entry {
   history: SleepHistory

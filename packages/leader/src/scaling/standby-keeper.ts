@@ -1,4 +1,4 @@
-import { type InstanceId, type Millis, momentOf } from '@waiter/base'
+import { type InstanceId, type Millis, MS_PER_SECOND, momentOf } from '@waiter/base'
 import {
   type Bound,
   boundOf,
@@ -19,7 +19,6 @@ import { RETRY_MS } from './scale-actions.ts'
 import { SleepLog } from './sleep-log.ts'
 import { findStandbyObstacle } from './standby-obstacle.ts'
 
-const MS_PER_SECOND = 1_000
 const NEVER = Number.POSITIVE_INFINITY
 const STAYS = boundOf('standby', { atLeast: 1, reason: 'No instance is needed, and the last one stays on standby.' })
 

@@ -1,4 +1,4 @@
-import type { LeaderWriter, ServiceId } from '@waiter/base'
+import { type LeaderWriter, MS_PER_SECOND, type ServiceId } from '@waiter/base'
 import { isAsGood, nextWriteAt, WRITE_PAUSE_SECONDS } from '@waiter/scaling'
 import { ordinaryIdOf, STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -7,7 +7,6 @@ import type { LeaderState } from '../state/leader-state.ts'
 import { isAutoTuned } from './feed-learner.ts'
 
 const PREFIX = STORE_PREFIXES.learnedLevels
-const MS_PER_SECOND = 1_000
 /** A record is written again if one of its times has fallen so far behind. */
 const RENEW_MS = TROUBLE_MS_MAX / 2
 const READ_RETRY_MS = 500

@@ -1,11 +1,10 @@
-import type { Millis } from '@waiter/base'
+import { type Millis, MS_PER_SECOND } from '@waiter/base'
 import { SLOW_START_SECONDS } from '@waiter/scaling'
 import { isSingleInstance, slotsForSessions } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
 
 /** Until there is a learner, a new service begins with so many requests, if its `concurrency-level` is above the other number. */
 const WITHOUT_LEARNER = { requests: 4, levelAbove: 64 }
-const MS_PER_SECOND = 1_000
 
 /**
  * Returns the requests with which all routers together begin a cold start, or undefined if there is no slow start.

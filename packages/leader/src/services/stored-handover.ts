@@ -1,10 +1,10 @@
+import { MS_PER_SECOND } from '@waiter/base'
 import { type Experience, type Handover, RESERVE_SECONDS, type Trouble, type UsualRoute } from '@waiter/scaling'
 
 /** A stored trouble is ignored after this time, because it may have ended while there was no leader. */
 export const TROUBLE_MS_MAX = 60_000
 /** A stored reserve is ignored if its time is further in the future than the clocks of two leaders may differ. */
 const AHEAD_MS_MAX = 60_000
-const MS_PER_SECOND = 1_000
 
 export interface StoredHandover extends Handover {
   /** When the trouble was last seen, by the wall clock. */

@@ -1,10 +1,8 @@
-import { type Clocks, wallTimeOf } from '@waiter/base'
+import { type Clocks, MS_PER_SECOND, wallTimeOf } from '@waiter/base'
 import { lastingSessionSecsOf, type Superseded } from '@waiter/scaling'
 import type { ServiceDetails } from '@waiter/status'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
-
-const MS_PER_SECOND = 1_000
 
 /** Says what keeps clients on a superseded version, and for how long at most. */
 export function describeRemains(

@@ -1,4 +1,4 @@
-import type { Millis, ServiceId } from '@waiter/base'
+import { type Millis, MS_PER_SECOND, type ServiceId } from '@waiter/base'
 import type { ServiceStatus, StatusCursor } from '@waiter/status'
 import type { ManagedService } from '../services/managed-service.ts'
 
@@ -26,7 +26,6 @@ const AGING_MS = 5_000
  * from scratch to free them.
  */
 const REMOVALS_MAX = 10_000
-const MS_PER_SECOND = 1_000
 
 interface Entry {
   readonly id: ServiceId

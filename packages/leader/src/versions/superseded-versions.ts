@@ -1,4 +1,4 @@
-import type { Millis } from '@waiter/base'
+import { type Millis, MS_PER_SECOND } from '@waiter/base'
 import type { Superseded } from '@waiter/scaling'
 import {
   computeTokenMetadata,
@@ -15,8 +15,6 @@ import {
 } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-
-const MS_PER_SECOND = 1_000
 
 export interface TokenLookup {
   findLive(token: string): TokenRecord | undefined

@@ -1,4 +1,4 @@
-import { withBrackets } from '@waiter/base'
+import { PORT_MAX, withBrackets } from '@waiter/base'
 
 /** A network address. */
 export interface HostAndPort {
@@ -7,7 +7,6 @@ export interface HostAndPort {
 }
 
 const WITH_PORT = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/
-const PORT_MAX = 65_535
 
 /** Formats an address as `host:port`, with an IPv6 host in brackets. */
 export function formatAddress(host: string, port: number): string {

@@ -1,3 +1,5 @@
+import { KIB } from '@waiter/base'
+
 /** The limits of the engine. Each name includes its unit, and `createProxyServer({ limits })` can override each one. */
 export interface ProxyLimits {
   /** The size of the request line, fields and blank line. Larger requests get 431. Also limits response heads. */
@@ -98,8 +100,6 @@ export interface ProxyLimits {
    */
   readonly clientAckCheckMs: number
 }
-
-const KIB = 1024
 
 /** A server that reads nothing ahead still needs memory for the first read of each waiting request. */
 export const WAITING_BYTES_MIN: number = 32 * 1024 * KIB

@@ -1,3 +1,5 @@
+import { KIB } from '@waiter/base'
+
 /** The limits of the HTTP/2 engine. Each name includes its unit. README.md says what happens when one is exceeded. */
 export interface Http2Limits {
   /** The maximum of concurrent peer streams (SETTINGS_MAX_CONCURRENT_STREAMS). Further ones get REFUSED_STREAM. */
@@ -70,8 +72,6 @@ export interface Http2Limits {
   /** How long a connection that sent its last GOAWAY waits for the peer to close. */
   readonly lingerTimeoutMs: number
 }
-
-const KIB = 1024
 
 /** The defaults are generous for well-behaved peers, but still bound abusive ones. */
 export const DEFAULT_HTTP2_LIMITS: Http2Limits = {

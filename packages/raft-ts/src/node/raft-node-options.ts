@@ -1,5 +1,5 @@
 import { randomInt, randomUUID } from 'node:crypto'
-import { createPrng } from '@waiter/base'
+import { createPrng, MIB } from '@waiter/base'
 import { DEFAULTS, type NodeId, type RaftOptions } from '../index.ts'
 import type { RaftNodeEvent } from './events.ts'
 import type { LogStorage } from './log-storage.ts'
@@ -68,21 +68,19 @@ export interface RaftNodeLimits {
   readonly stopTimeoutMs: number
 }
 
-const MEBIBYTE = 1024 * 1024
-
 /** The limits for production. */
 export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   maxOpenRequests: 65_536,
   maxQueuedProposals: 16_384,
-  maxQueuedBytes: 64 * MEBIBYTE,
-  maxProposalBytes: 16 * MEBIBYTE,
-  maxBatchBytes: MEBIBYTE,
+  maxQueuedBytes: 64 * MIB,
+  maxProposalBytes: 16 * MIB,
+  maxBatchBytes: MIB,
   // Ten seconds let a request outlast several elections.
   requestTimeoutMs: 10_000,
-  snapshotEveryBytes: 64 * MEBIBYTE,
+  snapshotEveryBytes: 64 * MIB,
   snapshotEveryEntries: 200_000,
   trailingEntries: 10_000,
-  maxSnapshotBytes: 4096 * MEBIBYTE,
+  maxSnapshotBytes: 4096 * MIB,
   // Ten minutes cover the largest snapshot: transferring 4 GiB at 10 MB/s takes seven minutes.
   snapshotTimeoutMs: 600_000,
   // A snapshot transfer may make no progress for 30 s. Sending one chunk of 256 KiB is quick, but the final fsync of a
@@ -93,7 +91,7 @@ export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
 }
 
 /** Limits the append messages in flight to one follower, and so the memory that a slow follower costs. */
-const MAX_INFLIGHT_BYTES = 16 * MEBIBYTE
+const MAX_INFLIGHT_BYTES = 16 * MIB
 
 /**
  * Heartbeat 40 ms, election 400–800 ms. A new leader is elected within a second, and a leader survives an event loop

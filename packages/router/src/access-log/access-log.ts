@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '@waiter/base'
 import type { Exchange, HeaderGetter, Refusal } from '@waiter/proxy'
 import { type Descriptor, sessionHeaderOf } from '@waiter/services'
 import type { OwnEnding, ProxiedEnding, RequestType, ResponseLogPart, ServiceLogPart } from './entries.ts'
@@ -14,7 +15,6 @@ const SECRET_HEADERS: ReadonlySet<string> = new Set([
   ...['authorization', 'cookie', 'proxy-authorization', 'set-cookie', 'x-waiter-auth', 'x-waiter-jwt'],
   'x-waiter-authorization',
 ])
-const NS_PER_MS = 1_000_000
 const LENGTH_DIGITS_MAX = 15
 const DIGIT_ZERO = 0x30
 

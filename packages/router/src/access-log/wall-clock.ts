@@ -1,4 +1,5 @@
-const MS_PER_SECOND = 1000
+import { MS_PER_SECOND } from '@waiter/base'
+
 const DIGIT_ZERO = 0x30
 /** The offset of the milliseconds in `2026-11-23T12:00:00.000Z`. */
 const MS_AT = 20

@@ -1,4 +1,5 @@
 import { encodeTarget, type Identity, isReplayable, type RequestError, type SealedBox, targetOf } from '@waiter/auth'
+import { MS_PER_SECOND } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import {
   type ConsentContent,
@@ -17,7 +18,6 @@ export const CONSENT_COOKIE = 'x-waiter-consent'
 export const CONSENT_PATH = '/waiter-consent'
 /** Longer cookie values are ignored. */
 export const CONSENT_CHARS_MAX = 4_096
-const MS_PER_S = 1_000
 const SEE_OTHER = 303
 const FORBIDDEN = 403
 
@@ -80,7 +80,7 @@ export class Consents {
       token: found.token,
       owner: found.record.owner,
       nowMs: this.#options.nowMs(),
-      maxAgeMs: this.#options.maxAgeSecs * MS_PER_S,
+      maxAgeMs: this.#options.maxAgeSecs * MS_PER_SECOND,
     })
   }
 }

@@ -1,5 +1,5 @@
 import { encodeTarget, isReplayable, type RequestError, targetOf } from '@waiter/auth'
-import { BoundedMap, type Clocks } from '@waiter/base'
+import { BoundedMap, type Clocks, MS_PER_SECOND } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { type Descriptor, readInterstitialQuery, wantsInterstitial } from '@waiter/services'
 import type { ServiceTable } from '../services/service-table.ts'
@@ -15,7 +15,6 @@ const SERVICES_MAX = 10_000
  * A service's start is forgotten this long after its interstitial page has timed out, so the page can be shown again.
  */
 const FORGET_MS = 600_000
-const MS_PER_S = 1_000
 const SEE_OTHER = 303
 
 /** The decision for a request to a service that has an interstitial page. */
@@ -56,7 +55,7 @@ export class Interstitials {
       !isBypassed &&
       isReplayable(head) &&
       wantsInterstitial({ interstitialSecs, isOnTheFly, accept: head.get('accept') }) &&
-      this.#isStarting(descriptor.serviceId, interstitialSecs * MS_PER_S)
+      this.#isStarting(descriptor.serviceId, interstitialSecs * MS_PER_SECOND)
     if (!isShown) return rest === head.query ? {} : { requestTarget: encodeTarget(targetOf(head.path, rest)) }
     // Start the service now, so that an instance is starting by the time the interstitial page repeats the request.
     this.#table.announce(descriptor.definition, descriptor.tokens)

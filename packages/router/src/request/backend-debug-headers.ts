@@ -1,10 +1,9 @@
 import type { HeaderPair } from '@waiter/auth'
+import { NS_PER_MS } from '@waiter/base'
 import type { RequestTimeouts } from '@waiter/services'
 import type { Slot } from '@waiter/slots'
 import { toDebugHeaders } from '../client/debug-headers.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
-
-const NS_PER_MS = 1_000_000
 
 interface Grant {
   readonly runtime: ServiceRuntime

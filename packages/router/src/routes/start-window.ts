@@ -1,8 +1,7 @@
+import { MS_PER_SECOND } from '@waiter/base'
 import { SlowStart } from '@waiter/scaling'
 import type { RequestWindow } from '@waiter/slots'
 import type { RouteTable } from './route-table.ts'
-
-const MS_PER_SECOND = 1_000
 
 /** Limits the requests of a cold start at this router to what its `SlowStart` allows (rule G6 of `packages/slots`). */
 export class StartWindow implements RequestWindow {

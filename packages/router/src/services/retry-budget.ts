@@ -1,3 +1,5 @@
+import { MS_PER_SECOND } from '@waiter/base'
+
 /**
  * The retry budget refills to this many retries even without requests, because a service with little traffic also loses
  * an instance at times.
@@ -12,7 +14,6 @@ const FLOOR_PER_SECOND = 2
 const PER_REQUEST = 0.25
 /** The maximum budget. It covers the requests that fail when one instance of a busy service dies. */
 const TOKENS_MAX = 500
-const MS_PER_SECOND = 1000
 
 /** The retry statistics, as shown by `/state`. */
 export interface RetryCounts {

@@ -1,4 +1,4 @@
-import type { ServiceId } from '@waiter/base'
+import { MS_PER_SECOND, type ServiceId } from '@waiter/base'
 import {
   authorizeRequest,
   chooseVersion,
@@ -19,8 +19,6 @@ import {
   type VersionChoice,
   wouldPublish,
 } from '@waiter/services'
-
-const MS_PER_SECOND = 1_000
 
 /** The facts about services and rollbacks (withdrawals) that decide which version of a token serves. */
 export interface VersionFacts {

@@ -2,7 +2,7 @@
  * Every rule for the number of instances, strongest first. A rule that needs only the facts about its service has a
  * function `find`. The leader supplies the terms of the others, because they depend on other services or on a question.
  */
-import { countOf } from '@waiter/base'
+import { countOf, MS_PER_SECOND } from '@waiter/base'
 import { isAffinityGuessed } from '@waiter/services'
 import { decideStay } from '../decide-stay.ts'
 import { GROWTH_REASONS } from '../learner/bound-rules.ts'
@@ -13,7 +13,6 @@ import { type BoundFacts, isAskedFor, isRunning } from './bound-facts.ts'
 import { lastingSessionSecsOf } from './lasting-sessions.ts'
 import { keepLast, type Terms } from './terms.ts'
 
-const MS_PER_SECOND = 1_000
 const NEVER = Number.POSITIVE_INFINITY
 
 export interface Rule {

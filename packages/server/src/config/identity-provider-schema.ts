@@ -1,3 +1,4 @@
+import { DAY_MS } from '@waiter/base'
 import { findEndpointProblem } from '@waiter/router/settings'
 import { z } from 'zod'
 import {
@@ -7,8 +8,6 @@ import {
   DEFAULT_SUBJECT_PATTERN,
 } from './identity-provider-defaults.ts'
 import { flag, integer, optionalText, positive } from './schema-parts.ts'
-
-const MS_PER_DAY = 86_400_000
 
 const endpoint = z
   .string()
@@ -74,7 +73,7 @@ export const identityProvider = z
         'Pattern that must match the whole name. With the default, only e-mail addresses of `trusted-domain` log in.',
       ),
     'max-expiry-duration-ms': positive(
-      MS_PER_DAY,
+      DAY_MS,
       'Bearer tokens that are valid for longer than this are refused. A `strict` login ends after this at the latest.',
     ),
     'clock-skew-secs': integer(

@@ -1,7 +1,6 @@
+import { MIB } from '@waiter/base'
 import { z } from 'zod'
 import { flag, httpUrl, section } from './schema-parts.ts'
-
-const MIB = 1024 * 1024
 
 const collector = (what: string) => ({
   'otlp-endpoint': httpUrl('http://localhost:4318')

@@ -1,4 +1,5 @@
 import type { IdentityProviderSettings } from '@waiter/auth'
+import { MS_PER_SECOND } from '@waiter/base'
 import {
   ALGORITHMS,
   DEFAULT_ALGORITHMS,
@@ -7,7 +8,6 @@ import {
 } from './identity-provider-defaults.ts'
 import type { IdentityProviderConfig } from './identity-provider-schema.ts'
 
-const MS_PER_S = 1_000
 /**
  * The default pattern for a JWT's subject up to release 0.2.0. If a user's `email` claim matches it, that address
  * remains the user's name, even if the `sub` claim matches the current default pattern.
@@ -43,7 +43,7 @@ export function toIdentityProvider(config: IdentityProviderConfig, trustedDomain
     onlyDomain: onlyDomainOf(config, trustedDomain),
     isUnverifiedEmailTaken: config['allow-unverified-email?'],
     expiryMsMax: config['max-expiry-duration-ms'],
-    clockSkewMs: config['clock-skew-secs'] * MS_PER_S,
+    clockSkewMs: config['clock-skew-secs'] * MS_PER_SECOND,
     bearer: {
       isForApi: config['allow-bearer-auth-api?'],
       isForServices: config['allow-bearer-auth-services?'],

@@ -1,5 +1,5 @@
 import { lookup } from 'node:dns/promises'
-import type { Logger } from '@waiter/base'
+import { DAY_MS, type Logger } from '@waiter/base'
 import {
   createProcessScheduler,
   createRunAsUser,
@@ -19,8 +19,6 @@ import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
 import type { OutputForwarder } from '../telemetry/output-forwarder.ts'
 import type { HostContainers } from './open-host-containers.ts'
-
-const DAY_MS = 86_400_000
 
 /** The parts of a control process that its host scheduler uses. They outlive each scheduler. */
 export interface HostParts {

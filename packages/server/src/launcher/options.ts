@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { WaiterError, withoutBrackets } from '@waiter/base'
+import { PORT_MAX, WaiterError, withoutBrackets } from '@waiter/base'
 import { findDefaultDataDirectory } from '@waiter/base/node'
 import { HOST_NAME } from '@waiter/cluster/host'
 import { findEngineSocket } from '../config/engine-socket.ts'
@@ -94,7 +94,6 @@ export const NODES_DEFAULT = 3
 /** The limit on seed addresses. */
 const SEEDS_MAX = 16
 const SEED = /^(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):[1-9]\d{0,4}$/
-const PORT_MAX = 65_535
 const CLUSTER_PORT_MAX = 64_000
 
 /**

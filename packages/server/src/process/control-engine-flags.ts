@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
+import { MIB } from '@waiter/base'
 import { GROWTH_PERCENT } from './heap-growth.ts'
 
 /** The heap limit of a control process. A leader of 10,000 services keeps about 330 MB (benchmarks/leader/README.md). */
@@ -18,13 +19,12 @@ export const NO_PRETENURING = '--no-allocation-site-pretenuring'
  * otherwise compile hundreds of functions in its first minute, when the cores are most likely to be full.
  */
 const TURBOFAN_CALLS = 30_000
-const BYTES_PER_MB = 2 ** 20
 
 /** Returns the V8 flags for a control process. Heap limits among the operator's flags (`given`) take precedence. */
 export function controlEngineFlags(given: readonly string[]): readonly string[] {
   const isGiven = (name: string): boolean => given.some(text => text.replaceAll('_', '-').includes(name))
   // Never exceed Node's default heap limit, which is lower on a small machine.
-  const ownMb = Math.floor(getHeapStatistics().heap_size_limit / BYTES_PER_MB)
+  const ownMb = Math.floor(getHeapStatistics().heap_size_limit / MIB)
   const flags: string[] = []
   if (!isGiven('max-old-space-size'))
     flags.push(`--max-old-space-size=${Math.min(OLD_SPACE_MB, ownMb)}`, `--heap-growing-percent=${GROWTH_PERCENT}`)

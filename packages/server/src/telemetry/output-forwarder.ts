@@ -1,4 +1,4 @@
-import { type Clock, type Logger, OwnerShares, type ServiceId } from '@waiter/base'
+import { type Clock, type Logger, MS_PER_SECOND, OwnerShares, type ServiceId } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type { OutputChunk } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -7,7 +7,6 @@ import type { LineSink } from './line-sink.ts'
 
 /** The rate limit for forwarded lines, because each costs CPU time in a process that may be the leader. */
 export const FORWARDED_LINES_PER_SECOND_MAX = 5_000
-const MS_PER_SECOND = 1_000
 
 /** Sends the output of instances to other systems, line by line. */
 export class OutputForwarder {

@@ -1,3 +1,4 @@
+import { MS_PER_SECOND } from '@waiter/base'
 import { isJsonObject, ownValue } from '../values/json.ts'
 
 /** The decrypted content of the `x-waiter-auth` cookie. */
@@ -16,7 +17,6 @@ export interface AuthCookie {
 }
 
 const PRINCIPAL_CHARS_MAX = 256
-const MS_PER_S = 1000
 
 /** `[principal, created-ms, {"expires-at": epoch seconds, "proof": …, "host": …, "jwt-access-token": of an OpenID login}]` */
 export type AuthCookieContent = readonly [
@@ -41,7 +41,7 @@ export function writeAuthCookie(
   maxAgeSecs: number,
 ): AuthCookieContent {
   const expiry = {
-    'expires-at': Math.floor(nowMs / MS_PER_S) + maxAgeSecs,
+    'expires-at': Math.floor(nowMs / MS_PER_SECOND) + maxAgeSecs,
     proof,
     ...(host === undefined ? {} : { host }),
   }
@@ -60,7 +60,7 @@ export function readAuthCookie(content: unknown, nowMs: number, maxAgeSecs: numb
   const webToken = ownValue(more, 'jwt-access-token')
   if (typeof principal !== 'string' || principal === '' || principal.length > PRINCIPAL_CHARS_MAX) return undefined
   if (!isTime(createdAtMs) || !isTime(expiresAtSecs)) return undefined
-  const expiresAtMs = Math.min(expiresAtSecs * MS_PER_S, createdAtMs + maxAgeSecs * MS_PER_S)
+  const expiresAtMs = Math.min(expiresAtSecs * MS_PER_SECOND, createdAtMs + maxAgeSecs * MS_PER_SECOND)
   if (expiresAtMs <= nowMs) return undefined
   const [proof, host] = [textOrNone(ownValue(more, 'proof')), textOrNone(ownValue(more, 'host'))]
   return { principal, createdAtMs, expiresAtMs, webToken: textOrNone(webToken), proof, host }

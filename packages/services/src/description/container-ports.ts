@@ -1,8 +1,8 @@
+import { PORT_MAX } from '@waiter/base'
 import type { ServiceDefinition } from '../model/description.ts'
 
 /** Each container has its own address, so all instances can use the same `$PORT0`. */
 const DEFAULT_PORT = 8080
-const PORT_MAX = 65_535
 
 /** Returns the ports inside a container, starting with `$PORT0`. The variable `PORT` of a service sets the first one. */
 export function containerPortsOf({ effective }: ServiceDefinition): readonly number[] {

@@ -1,8 +1,7 @@
-import type { Millis } from '@waiter/base'
+import { HOUR_MS, type Millis } from '@waiter/base'
 import { type Tag, type TokenRecord, tagsOf } from '../model/token.ts'
 import { callersOfTag, type QuietTag, USE_DELAY_MS, type UseRecord } from './use-record.ts'
 
-const MS_PER_HOUR = 3_600_000
 /** A count is stored so often in a tag's life, and at least once an hour. A change of leader loses the time since then. */
 const COUNTS_PER_LIFE = 10
 
@@ -34,11 +33,11 @@ export function expires(tag: Tag): boolean {
 export function planExpiry(input: ExpiryInput): ExpiryPlan {
   const ending: Tag[] = []
   const quiet: QuietTag[] = []
-  let nextMs = MS_PER_HOUR
+  let nextMs = HOUR_MS
   for (const tag of tagsOf(input.record).filter(expires)) {
     // A router may not have stored the last request yet.
-    const lifeMs = tag['expires-after-hours']! * MS_PER_HOUR + USE_DELAY_MS
-    const stepMs = Math.min(MS_PER_HOUR, lifeMs / COUNTS_PER_LIFE)
+    const lifeMs = tag['expires-after-hours']! * HOUR_MS + USE_DELAY_MS
+    const stepMs = Math.min(HOUR_MS, lifeMs / COUNTS_PER_LIFE)
     // A count that is late shows that the leader's process has stood still.
     const count = countQuiet(tag, { ...input, watchedMs: Math.min(stepMs, input.watchedMs) })
     const isDue = count.quietMs >= lifeMs

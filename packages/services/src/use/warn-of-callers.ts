@@ -1,11 +1,10 @@
-import { type Millis, quoteWord } from '@waiter/base'
+import { DAY_MS, type Millis, quoteWord } from '@waiter/base'
 import { type Tag, type TokenRecord, tagsOf } from '../model/token.ts'
 import { findVersion, isOpenVersion } from '../tokens/addressed-version.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { DisabledTag } from '../versions/refuse-version.ts'
 import { callersOfTag, type UseRecord } from './use-record.ts'
 
-const MS_PER_DAY = 86_400_000
 /** A tag is in use for so many days after a request. */
 const TAG_IN_USE_DAYS = 7
 
@@ -47,7 +46,7 @@ export function refuseEndOfTags(
 /** Returns undefined if the tag is not in use. */
 function describeUse(tag: Tag, use: UseRecord, nowMs: Millis): string | undefined {
   const [last] = callersOfTag(use, tag)
-  if (last === undefined || nowMs - last.atMs > TAG_IN_USE_DAYS * MS_PER_DAY) return undefined
+  if (last === undefined || nowMs - last.atMs > TAG_IN_USE_DAYS * DAY_MS) return undefined
   return `The tag ${tag.name} is in use: its last request came at ${formatIsoTime(last.atMs)}, from ${last.user || last.address}.`
 }
 

@@ -1,4 +1,4 @@
-import { type Millis, quoteWord } from '@waiter/base'
+import { HOUR_MS, type Millis, quoteWord } from '@waiter/base'
 import { admitsMore } from '../access/keep-access.ts'
 import { wouldPublish } from '../access/would-publish.ts'
 import { type PreviousToken, type TokenRecord, writesOf } from '../model/token.ts'
@@ -9,7 +9,6 @@ import { descriptionKey, keyWithoutSecrets, splitsTraffic } from './rollout-reco
 
 /** Open pages get the assets of their version for so long after it was replaced. */
 export const ASSET_HOURS = 24
-const HOUR_MS = 3_600_000
 const ALL = 'all'
 
 /** A version whose assets the token's callers may get. */

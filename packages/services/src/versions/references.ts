@@ -1,4 +1,4 @@
-import type { Millis, ServiceId } from '@waiter/base'
+import { MINUTE_MS, type Millis, MS_PER_SECOND, type ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../model/token.ts'
 import { RAW_SERVICE_ID_PREFIX } from '../request/discover-service.ts'
@@ -35,9 +35,6 @@ export interface Staleness {
   /** How long after `sinceMs` the service is kept for fallback: the fallback period plus the stale timeout. */
   readonly keepMs: Millis
 }
-
-const MS_PER_SECOND = 1_000
-const MS_PER_MINUTE = 60_000
 
 /**
  * Returns since when the service has been stale (rules S1 to S9). Returns undefined if a reference still points to it,
@@ -118,5 +115,5 @@ function computeKeepMs({ sources }: ServiceReference, input: StalenessInput): Mi
   // A withdrawn version does not serve during a release step.
   const isWithdrawn = rollout?.withdrawn.some(one => one.serviceId === serviceId)
   const fallbackSecs = isWithdrawn ? periodSecs : extendFallback(periodSecs, merged, rollout)
-  return fallbackSecs * MS_PER_SECOND + metadata['stale-timeout-mins'] * MS_PER_MINUTE
+  return fallbackSecs * MS_PER_SECOND + metadata['stale-timeout-mins'] * MINUTE_MS
 }

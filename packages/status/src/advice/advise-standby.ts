@@ -1,8 +1,8 @@
+import { DAY_MS } from '@waiter/base'
 import { isParameterSet } from '@waiter/services'
 import type { AdviceInput, Change } from './advice-input.ts'
 import { holdsAfter, listSteps, renderSeconds, type Step, sumOf } from './steps.ts'
 
-const DAY_MS = 86_400_000
 /** Advice begins at this many cold starts within a day, and ends below the second number. */
 const STARTS_BEGIN = 10
 const STARTS_END = 5

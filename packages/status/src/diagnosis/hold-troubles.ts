@@ -1,5 +1,5 @@
 // Says that `auto-tune` keeps requests waiting, and on which evidence.
-import { countOf } from '@waiter/base'
+import { countOf, MS_PER_SECOND } from '@waiter/base'
 import type { CapacityFinding, LevelSource } from '@waiter/services'
 import type { ServiceCondition } from './facts.ts'
 import { changing, type Finding, type Patient, sentences } from './trouble.ts'
@@ -8,7 +8,6 @@ export type Hold = NonNullable<CapacityFinding['hold']>
 
 /** With more names, the evidence might not fit into the reason of a row. */
 const NAMED_ROUTES_MAX = 2
-const MS_PER_SECOND = 1_000
 
 export const WAY_OUT = 'If the application can serve all these requests at once, set auto-tune to false.'
 

@@ -1,4 +1,4 @@
-import type { Millis, ServiceId } from '@waiter/base'
+import { type Millis, MS_PER_SECOND, type ServiceId } from '@waiter/base'
 import {
   chooseVersion,
   computeTokenMetadata,
@@ -19,7 +19,6 @@ import type { TokenContext } from '../diagnosis/facts.ts'
 import { commandOn, type Finding } from '../diagnosis/trouble.ts'
 import type { ServiceStatus } from './service-status.ts'
 
-const MS_PER_SECOND = 1_000
 const RECENT_MS = 60_000
 const TIMEOUTS = ['queue-timeout-ms', 'socket-timeout-ms', 'streaming-timeout-ms'] as const
 

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { printable, quoteWord } from '@waiter/base'
+import { MS_PER_SECOND, printable, quoteWord } from '@waiter/base'
 import { joinVersionName } from '@waiter/services'
 import type { StepReport, TagEntry } from '@waiter/status'
 import { cliError, EXIT, isNotFound } from '../../errors.ts'
@@ -51,7 +51,6 @@ interface FollowedStep {
 }
 
 const TIMEOUT_S = 300
-const MS_PER_SECOND = 1_000
 const READ_EVERY_MS = 250
 const NOT_FOUND = 404
 const FAILURES = {

@@ -1,3 +1,4 @@
+import { MS_PER_SECOND } from '@waiter/base'
 import { ignoreWaiterError } from '../../errors.ts'
 import type { Json, WaiterApi } from '../../http/waiter-api.ts'
 import type { Io } from '../../io.ts'
@@ -19,7 +20,6 @@ export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout' | 'rew
 /** With fewer requests in the last minute, a few seconds of watching cannot show that a version is bad. */
 const BUSY_REQUESTS_MIN = 10
 const WATCH_SECS = 5
-const MS_PER_SECOND = 1_000
 const POLL_MS_MAX = 100
 
 /** Starts the token's version, and follows it until it serves or fails. Prints the progress and the result to stderr. */

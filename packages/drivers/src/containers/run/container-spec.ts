@@ -1,10 +1,10 @@
+import { MIB } from '@waiter/base'
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import { containerPortsOf, isFollowed, type ServiceDefinition, type TaskOrder } from '@waiter/services'
 import { CONTAINER_DATA_PATH } from '@waiter/services/data'
 import type { EngineFacts } from './engine-facts.ts'
 
 export const OWNER_LABEL = 'waiter.owner'
-const BYTES_PER_MIB = 1024 * 1024
 /** Docker refuses a lower memory limit. */
 const MEM_MB_MIN = 6
 /** The weight of one processor, and the range of weights in Linux. */
@@ -150,7 +150,7 @@ export function computeCpuShares(cpus: number): number {
 }
 
 function renderLimits({ definition: { effective }, facts, pidsMax }: CommonInput): object {
-  const bytes = Math.max(MEM_MB_MIN, Math.ceil(effective.mem)) * BYTES_PER_MIB
+  const bytes = Math.max(MEM_MB_MIN, Math.ceil(effective.mem)) * MIB
   return {
     ...(facts.limitsMemory && { Memory: bytes }),
     ...(facts.limitsMemory && facts.limitsSwap && { MemorySwap: bytes }),

@@ -1,11 +1,10 @@
 import { readFileSync } from 'node:fs'
-import type { Clock, Millis } from '@waiter/base'
+import { type Clock, type Millis, NS_PER_MS } from '@waiter/base'
 import { listCgroupPids, readCgroupMemory } from '../../process/cgroup.ts'
 import { type CgroupPlace, locateCgroup, readCgroupFacts } from '../../process/cgroup-place.ts'
 import { type CpuActivity, readCpuActivity } from '../../process/cpu/cpu-activity.ts'
 import { type PendingReading, readLiveProcesses, UsageMeter, type UsageReading } from '../../process/usage-meter.ts'
 
-const NS_PER_MS = 1_000_000
 /** The engine is asked about a container at most this often, because that costs a hundred times more than its cgroup. */
 const ASK_AGAIN_MS = 5_000
 

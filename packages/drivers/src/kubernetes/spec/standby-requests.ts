@@ -1,4 +1,6 @@
 /** Computes the requests that containers keep on standby. Limits never change, so no container has to restart. */
+
+import { MIB } from '@waiter/base'
 import { APP_CONTAINER, parseQuantity } from '@waiter/services'
 import type { Container, LimitRange, PodSpec } from '../api/objects.ts'
 
@@ -8,7 +10,6 @@ export type Requests = Readonly<Partial<Record<Resizable, string>>>
 /** The requests of a pod's containers, by their names. */
 export type PodRequests = Readonly<Record<string, Requests>>
 
-const MIB = 1024 * 1024
 /** The smallest request of each resource, counted in its unit. A resize cannot remove a request. */
 const UNITS = {
   cpu: { suffix: 'm', size: 0.001, least: 1 },

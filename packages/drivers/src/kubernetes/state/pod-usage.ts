@@ -1,4 +1,4 @@
-import { type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
+import { type Clock, type Logger, MIB, type Millis, momentOf } from '@waiter/base'
 import { type ServiceUsage, UsageTotals } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import { APP_CONTAINER, parseQuantity } from '@waiter/services'
@@ -7,7 +7,6 @@ import { podMetricsPath } from '../api/paths.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
 import { type KubeService, ownPods, type PodEntry } from './kube-service.ts'
 
-const BYTES_PER_MIB = 1024 * 1024
 /** The metrics server renews its figures at most this often. */
 const ASK_AGAIN_MS = 15_000
 /** The pause after a namespace has given no figures, because the cluster lacks the API or Waiter lacks the right. */
@@ -89,7 +88,7 @@ export class PodUsage {
     if (instance === undefined || cores === undefined || !bytes) return
     const atMs = clock.nowMs()
     const counted = this.#counted.get(instance) ?? { atMs: momentOf(instance.record.startedAtMs, clock), peakMemMb: 0 }
-    const memMb = bytes / BYTES_PER_MIB
+    const memMb = bytes / MIB
     const killedAtMb = facts.runs.some(({ end }) => end?.isOutOfMemory) ? (definition?.effective.mem ?? 0) : 0
     const peakMemMb = Math.max(memMb, counted.peakMemMb, killedAtMb)
     const measuredMs = Math.min(Math.max(1, atMs - counted.atMs), COVERED_MS_MAX)

@@ -1,9 +1,8 @@
 import { readdirSync } from 'node:fs'
-import { attempt } from '@waiter/base'
+import { attempt, NS_PER_MS } from '@waiter/base'
 import { readKernelFile } from '../kernel-file.ts'
 import type { ProcessStat } from '../process-table.ts'
 
-const NS_PER_MS = 1_000_000
 const MS_PER_TICK = 10
 
 /** The demand of a group of processes for the CPU since they started. */

@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process'
+import { KIB } from '@waiter/base'
 
 const PATHS_PER_CALL = 200
 const MEASURE_MS_MAX = 600_000
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024
-const KIB = 1024
 
 /**
  * Measures the space that directories take. `du` follows no link, stays on one file system, and keeps a million files

@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream'
+import { MIB } from '@waiter/base'
 import type { EngineCall, EngineClient, HostEngine } from '@waiter/drivers/container-parts'
 import { EngineError, hasStatus } from '@waiter/drivers/container-parts'
 import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood, describeMemoryLimit } from '@waiter/drivers/tasks'
 import { type Bytes, CONTEXT_DOCKERFILE } from '@waiter/releases'
 import { withStepGuard } from './step-guard.ts'
 
-const BYTES_PER_MIB = 1024 * 1024
 /** A tenth of the default weight, as for other builds. */
 const CPU_SHARES = 102
 const OPEN_FILES = 4_096
@@ -41,7 +41,7 @@ interface BuildLine {
 export async function runEngineBuild(engine: HostEngine, build: EngineBuild): Promise<string> {
   const { client } = engine
   const { args, memMb, pidsMax, guardLabels, timeoutMs } = build
-  const memory = Math.ceil(memMb * BYTES_PER_MIB)
+  const memory = Math.ceil(memMb * MIB)
   const common = {
     dockerfile: CONTEXT_DOCKERFILE,
     buildargs: args,

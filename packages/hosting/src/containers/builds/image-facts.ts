@@ -1,3 +1,4 @@
+import { PORT_MAX } from '@waiter/base'
 import type { EngineClient } from '@waiter/drivers/container-parts'
 
 /** The fields of `GET /images/NAME/json` that builds use. */
@@ -18,7 +19,6 @@ export interface ImageFacts {
 /** The usual ports of plain HTTP, the likeliest first. */
 const HTTP_PORTS = [8080, 80, 3000, 8000, 5000]
 const HTTPS_PORT = 443
-const PORT_MAX = 65_535
 /** The record of a release has the volumes, so an image must not make it large. */
 const VOLUMES = { countMax: 50, charsMax: 256 }
 

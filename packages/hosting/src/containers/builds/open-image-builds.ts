@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { CancelTimer } from '@waiter/base'
+import { type CancelTimer, HOUR_MS } from '@waiter/base'
 import type { HostEngine } from '@waiter/drivers/container-parts'
 import { unlessGone } from '@waiter/drivers/container-parts'
 import type { StartStep } from '@waiter/drivers/process-parts'
@@ -10,7 +10,6 @@ import { BuiltImageStep } from './built-image-step.ts'
 import { BuiltImages } from './built-images.ts'
 import { ImageBuilder, type ImageBuilderParts } from './image-builder.ts'
 
-const HOUR_MS = 3_600_000
 /** How long the layers of a build are kept for later builds, unless they are part of a stored image. */
 export const BUILD_CACHE_KEPT_MS: number = 24 * HOUR_MS
 const SWEEP_EVERY_MS = HOUR_MS

@@ -1,11 +1,11 @@
 // Tells the code in a fixed directory from the files that were written there. It runs as the service's user.
 import { readdirSync, readFileSync, readlinkSync, rmSync, type Stats, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { MS_PER_SECOND } from '@waiter/base'
 import { parseJson } from '@waiter/drivers/process-parts'
 import { copyEntry, look, makeWritable, removeIfEmpty } from './trees.ts'
 
 const LIST_FILE = '%%files'
-const SECOND_MS = 1_000
 
 /** Maps each path of the code to a stamp, which a write changes, and which a backup with times preserves. */
 export type CodeFiles = ReadonlyMap<string, string>
@@ -30,7 +30,7 @@ export function copyCode(release: string, to: string, leftOut: readonly string[]
     if (stats === undefined || leftOut.includes(path)) return
     copyEntry(source, target, stats)
     // Tar stores whole seconds.
-    if (stats.isFile()) utimesSync(target, stats.atime, Math.floor(stats.mtimeMs / SECOND_MS))
+    if (stats.isFile()) utimesSync(target, stats.atime, Math.floor(stats.mtimeMs / MS_PER_SECOND))
     const copied = look(target)
     if (copied !== undefined) files.set(path, stampOf(target, copied))
     if (copied?.isFile()) newestMs = Math.max(newestMs, copied.mtimeMs)

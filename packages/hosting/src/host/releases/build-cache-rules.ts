@@ -1,7 +1,6 @@
-import { orderByShare } from '@waiter/base'
+import { GIB, orderByShare } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
 
-const GIB = 1024 ** 3
 /** The limits on one cache, and on all caches of a host. */
 export const BUILD_CACHE_BYTES_MAX: number = 4 * GIB
 export const BUILD_CACHES_BYTES_MAX: number = 20 * GIB

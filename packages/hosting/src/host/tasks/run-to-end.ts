@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { Readable, Writable } from 'node:stream'
-import { silentLogger } from '@waiter/base'
+import { MIB, silentLogger } from '@waiter/base'
 import { systemClock as clock } from '@waiter/base/node'
 import type { ProcessTree } from '@waiter/drivers/process-parts'
 import {
@@ -17,7 +17,6 @@ import {
 import { waitAtMost } from '@waiter/schedulers/driver'
 import type { ProcessLaunch } from './process-tasks.ts'
 
-const BYTES_PER_MIB = 1024 * 1024
 const MEMORY_CHECK_MS = 1_000
 
 /** The command of a task, in its keeper. Its `WAITER_SANDBOX` is `sandbox`. */
@@ -90,7 +89,7 @@ async function supervise(run: Command, started: Started): Promise<Outcome> {
   const { child, tree, members } = started
   const { cgroup, signal } = run
   const memory = new MemoryUse(cgroup)
-  const limitBytes = run.memMb * BYTES_PER_MIB
+  const limitBytes = run.memMb * MIB
   const ended = Promise.withResolvers<void>()
   let outcome: Outcome | undefined
   const end = (first: Outcome): void => {

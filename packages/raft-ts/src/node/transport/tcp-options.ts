@@ -1,4 +1,4 @@
-import type { Logger } from '@waiter/base'
+import { type Logger, MIB } from '@waiter/base'
 import type { NodeId } from '../../index.ts'
 import type { TransportSecurity } from './security.ts'
 
@@ -40,12 +40,10 @@ export interface TcpTransportLimits {
   readonly silentMsMax: number
 }
 
-const MEBIBYTE = 1024 * 1024
-
 /** The limits for production. */
 export const DEFAULT_TCP_LIMITS: TcpTransportLimits = {
-  maxQueuedBytes: 32 * MEBIBYTE,
-  maxFrameBytes: 64 * MEBIBYTE,
+  maxQueuedBytes: 32 * MIB,
+  maxFrameBytes: 64 * MIB,
   maxConnections: 1024,
   // 64 unauthenticated connections are ample, because a group has few members and each opens at most two.
   maxPendingConnections: 64,

@@ -1,3 +1,4 @@
+import { PORT_MAX } from '@waiter/base'
 import { isJsonObject, type JsonObject } from '../../values/json.ts'
 import { booleanValue, integerBetween, integerFrom, nameText, oneOf } from '../../values/value-checks.ts'
 import {
@@ -19,7 +20,6 @@ import {
 /** The container that runs the service. */
 export const APP_CONTAINER = 'app'
 const CONTAINERS_MAX = 8
-const PORT_MAX = 65_535
 
 /** A container of a template. Only the fields that Waiter merges with its own are typed. */
 export interface TemplateContainer extends JsonObject {
