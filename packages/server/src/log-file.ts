@@ -368,12 +368,6 @@ const systemFiles: LogFileSystem = {
     const { buffer } = await readFile(fd, Buffer.alloc(1), 0, 1, size - 1)
     return { bytes: size, id: idOf(status), endsWithLine: buffer[0] === NEWLINE }
   },
-  identify: async path => {
-    try {
-      return idOf(await statFile(path))
-    } catch {
-      return undefined
-    }
-  },
+  identify: path => statFile(path).then(idOf, () => undefined),
   rename: (from, to) => renameFile(from, to),
 }

@@ -1,3 +1,4 @@
+import { attempt } from '@waiter/base'
 import { TextPacker } from './text-packer.ts'
 
 export interface RecordPoolOptions {
@@ -19,11 +20,7 @@ export interface LazyRecord<T> {
 
 /** Treats an unparsable record as absent. */
 export function readLazy<T>(record: LazyRecord<T> | undefined): T | undefined {
-  try {
-    return record?.value
-  } catch {
-    return undefined
-  }
+  return attempt(() => record?.value)
 }
 
 /**

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import type { Logger } from '@waiter/base'
+import { attempt, type Logger } from '@waiter/base'
 import { OrderError } from '../client/authority.ts'
 
 /** How much of the end of a failed command's standard error is logged. */
@@ -66,9 +66,6 @@ function startWatchdog(pid: number, log: Logger): ChildProcess {
 }
 
 function killGroup(pid: number | undefined): void {
-  try {
-    if (pid !== undefined) process.kill(-pid, 'SIGKILL')
-  } catch {
-    // No process of the group is left.
-  }
+  // All processes of the group may have ended.
+  if (pid !== undefined) attempt(() => process.kill(-pid, 'SIGKILL'))
 }

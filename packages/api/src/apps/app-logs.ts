@@ -1,11 +1,11 @@
 import type { HeaderPair } from '@waiter/auth'
 import type { LeaderLink, ServiceView } from '@waiter/protocol'
-import type { StreamWriter } from '@waiter/proxy'
 import type { LogEntry } from '@waiter/schedulers'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, baseUrlOf, leaderOf, notManager, takenOver, viewerOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
+import { sendPieces } from '../send-pieces.ts'
 import { findService } from './apps.ts'
 import { parseByteRange } from './byte-range.ts'
 import { keepReadable, ownTokensOf } from './readable-logs.ts'
@@ -108,37 +108,22 @@ async function sendFile(call: ApiCall, parts: ApiParts, place: Place): Promise<R
   if (isPart) headers.push(['content-range', `bytes ${from}-${Math.max(from, to - 1)}/${size}`])
   const status = isPart ? 206 : 200
   if (exchange.head.method === 'HEAD' || from === to) exchange.respond({ status, headers, body: '' })
-  else await stream(exchange.respondStream({ status, headers }), { link, place, from, to })
+  else {
+    const writer = exchange.respondStream({ status, headers })
+    // The headers are already sent, so a read error can only end the response. The client detects missing bytes from
+    // `content-range`.
+    await sendPieces(writer, readPieces(link, place, from, to)).finally(() => writer.end())
+  }
   return takenOver()
 }
 
-/** Streams a file in chunks, with backpressure. The response ends early if the file shrinks. */
-async function stream(
-  writer: StreamWriter,
-  { link, place, from, to }: { link: LeaderLink; place: Place; from: number; to: number },
-): Promise<void> {
-  let isClosed = false
-  let wake: () => void = () => undefined
-  writer.onClosed = () => {
-    isClosed = true
-    wake()
-  }
-  writer.onDrain = () => wake()
-  try {
-    for (let offset = from; offset < to && !isClosed;) {
-      const { content } = await readPiece(link, place, offset, Math.min(PIECE_BYTES, to - offset))
-      if (content.length === 0) break
-      offset += content.length
-      if (!isClosed && !writer.write(content))
-        await new Promise<void>(resolve => {
-          wake = resolve
-          if (isClosed) resolve()
-        })
-    }
-  } finally {
-    // The headers are already sent, so a read error can only end the response. The client detects missing bytes from
-    // `content-range`.
-    writer.end()
+/** Reads a part of a file in chunks. It ends early if the file shrinks. */
+async function* readPieces(link: LeaderLink, place: Place, from: number, to: number): AsyncGenerator<Uint8Array> {
+  for (let offset = from; offset < to;) {
+    const { content } = await readPiece(link, place, offset, Math.min(PIECE_BYTES, to - offset))
+    if (content.length === 0) return
+    offset += content.length
+    yield content
   }
 }
 

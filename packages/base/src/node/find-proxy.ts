@@ -1,4 +1,5 @@
 import { BlockList, isIP } from 'node:net'
+import { attempt } from '../tolerate.ts'
 
 const LOOPBACK = /^(?:(?:.*\.)?localhost|127(?:\.\d+){3}|\[::1\])$/
 
@@ -23,12 +24,7 @@ export function findProxy(url: URL, variables: { readonly proxy: string; readonl
 
 /** Escapes a literal `%` in a proxy password. Users often leave it unescaped, which makes Node throw. */
 function escapeStrayPercent(text: string): string {
-  try {
-    decodeURIComponent(text)
-    return text
-  } catch {
-    return text.replaceAll('%', '%25')
-  }
+  return attempt(() => decodeURIComponent(text)) === undefined ? text.replaceAll('%', '%25') : text
 }
 
 /** Matches a URL against a `NO_PROXY` entry. Node's own matching does not support CIDR ranges such as `10.0.0.0/8`. */

@@ -1,5 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { attempt } from '../tolerate.ts'
 
 let ownScope: string | undefined
 
@@ -43,10 +44,6 @@ export function hasProcessEnded(mark: string): boolean {
 
 /** A process that has ended keeps its id until its parent asks for the exit code. */
 function isZombie(pid: string): boolean {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    return stat.slice(stat.lastIndexOf(')')).startsWith(') Z')
-  } catch {
-    return false
-  }
+  const stat = attempt(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? ''
+  return stat.slice(stat.lastIndexOf(')')).startsWith(') Z')
 }

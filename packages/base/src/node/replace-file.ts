@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { attempt } from '../tolerate.ts'
 import { type ReserveShare, withReserve } from './disk-reserve.ts'
 import { flushPath } from './open-file.ts'
 import { type System, THIS_SYSTEM } from './systems.ts'
@@ -97,9 +98,5 @@ function createAnew(path: string, mode: number): number {
 }
 
 function openIfPresent(path: string): number | undefined {
-  try {
-    return existsSync(path) ? openSync(path, constants.O_RDONLY | constants.O_NONBLOCK) : undefined
-  } catch {
-    return undefined
-  }
+  return existsSync(path) ? attempt(() => openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)) : undefined
 }

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
+import { attempt } from '@waiter/base'
 import type { System } from '@waiter/base/system'
 import type { TerminalSize } from '@waiter/services'
 import type { TaskClient } from './task-client.ts'
@@ -58,12 +59,9 @@ export function attach(task: TaskClient, hasTerminal: boolean, system: System): 
 function enterRawMode({ hasUnixShell }: System): void {
   process.stdin.setRawMode(true)
   if (!hasUnixShell) return
-  try {
-    // A child that inherited stdin would make it blocking, also for this process.
-    execFileSync('sh', ['-c', 'stty -opost </dev/tty'], { stdio: 'ignore' })
-  } catch {
-    // Without that program, shells work all the same.
-  }
+  // A child that inherited stdin would make it blocking, also for this process.
+  // Without that program, shells work all the same.
+  attempt(() => execFileSync('sh', ['-c', 'stty -opost </dev/tty'], { stdio: 'ignore' }))
 }
 
 async function passInput(task: TaskClient): Promise<void> {

@@ -1,4 +1,5 @@
 import {
+  attempt,
   type LeaderWriter,
   type Millis,
   RECORDS_AT_ONCE,
@@ -115,10 +116,6 @@ function shorten(value: number): number {
 /** Parses a stored history. Returns undefined if it is corrupt. The policy validates the numbers. */
 function parseRecord(text: string | undefined): HistoryRecord | undefined {
   if (text === undefined) return undefined
-  try {
-    const record = JSON.parse(text) as HistoryRecord
-    return Array.isArray(record.learned) ? record : undefined
-  } catch {
-    return undefined
-  }
+  const record = attempt((): HistoryRecord | null => JSON.parse(text))
+  return Array.isArray(record?.learned) ? record : undefined
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { Logger } from '@waiter/base'
+import { attempt, type Logger } from '@waiter/base'
 import type { ClientPeer } from '../client/connection-owner.ts'
 import type { ProxyLimits } from '../contract/limits.ts'
 import type { Clock } from '../time/clock.ts'
@@ -132,10 +132,7 @@ export class ClientRoom {
 }
 
 function readOpenFilesMax(): number {
-  try {
-    const [, soft] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1')) ?? []
-    return soft === undefined ? Number.MAX_SAFE_INTEGER : Number(soft)
-  } catch {
-    return Number.MAX_SAFE_INTEGER // /proc is available only on Linux.
-  }
+  const limits = attempt(() => readFileSync('/proc/self/limits', 'latin1')) ?? '' // /proc is available only on Linux.
+  const [, soft] = /^Max open files\s+(\d+)/m.exec(limits) ?? []
+  return soft === undefined ? Number.MAX_SAFE_INTEGER : Number(soft)
 }

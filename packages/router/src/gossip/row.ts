@@ -1,4 +1,4 @@
-import type { InstanceId, ServiceId } from '@waiter/base'
+import { attempt, type InstanceId, type ServiceId } from '@waiter/base'
 import * as z from 'zod/mini'
 
 /** The self-description that a router publishes. */
@@ -103,9 +103,5 @@ export function chooseLoads<Row extends Load>(rows: Iterable<Row>, countMax: num
 }
 
 function jsonOf(text: string | undefined): unknown {
-  try {
-    return JSON.parse(text ?? '')
-  } catch {
-    return undefined
-  }
+  return attempt(() => JSON.parse(text ?? ''))
 }

@@ -2,6 +2,7 @@ import { type FileHandle, mkdir, open, readdir, readFile, rename, rm, writeFile 
 import { hostname } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
+import { ignoreAbsence } from '@waiter/base'
 import type { AppendFile, FileSystem, LockOutcome, ReadFile } from './file-system.ts'
 
 const FLAGS = { append: 'a', create: 'w', exclusive: 'wx' } as const
@@ -43,13 +44,8 @@ export async function openForAppending(path: string, mode: keyof typeof FLAGS): 
 }
 
 async function openRead(path: string): Promise<ReadFile | undefined> {
-  let handle: FileHandle
-  try {
-    handle = await open(path, 'r')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
-  }
+  const handle = await open(path, 'r').catch(ignoreAbsence)
+  if (handle === undefined) return undefined
   const { size } = await handle.stat()
   return {
     bytes: size,
