@@ -1,5 +1,4 @@
-import type { Claim, Member } from './member.ts'
-import { supersedes } from './member.ts'
+import { type Claim, type Member, supersedes } from './member.ts'
 import type { RowPosition } from './rows/row-types.ts'
 
 /**

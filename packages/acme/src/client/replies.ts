@@ -1,7 +1,6 @@
 /** Reads the authority's responses. */
 
-import type { Millis } from '@waiter/base'
-import { attempt } from '@waiter/base'
+import { attempt, type Millis } from '@waiter/base'
 import { type Order, OrderError } from './authority.ts'
 import type { Reply } from './transport.ts'
 

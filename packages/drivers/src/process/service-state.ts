@@ -1,6 +1,5 @@
 import type { CancelTimer, InstanceId, Millis, WaiterError } from '@waiter/base'
-import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
-import { obstacleOf } from '@waiter/schedulers'
+import { type InstanceRecord, type NoRoom, obstacleOf, type ServiceRecord, type StartError } from '@waiter/schedulers'
 import {
   computeBackoffMs,
   countAllowed,

@@ -1,5 +1,4 @@
-import type { EffectiveDescription, StatedWorkers } from '@waiter/services'
-import { findStatedWorkers, isBypassService } from '@waiter/services'
+import { type EffectiveDescription, findStatedWorkers, isBypassService, type StatedWorkers } from '@waiter/services'
 import { hashText } from '@waiter/slots'
 
 /** Returns the workers that `auto-tune` begins with. */

@@ -1,5 +1,4 @@
-import type { Clocks, InstanceId, Millis } from '@waiter/base'
-import { momentOf } from '@waiter/base'
+import { type Clocks, type InstanceId, type Millis, momentOf } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 
 /** The tolerated clock skew between a host and the leader. */

@@ -1,5 +1,4 @@
-import type { ClosedStreams } from './closed-streams.ts'
-import { Ended } from './closed-streams.ts'
+import { type ClosedStreams, Ended } from './closed-streams.ts'
 import { ErrorCode } from './error-code.ts'
 import type { FloodKind } from './flood-guard.ts'
 import type { FrameHandler } from './frames/frame-reader.ts'

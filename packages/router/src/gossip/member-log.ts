@@ -1,5 +1,4 @@
-import type { Logger } from '@waiter/base'
-import { assertNever } from '@waiter/base'
+import { assertNever, type Logger } from '@waiter/base'
 import type { MemberChange } from '@waiter/gossip'
 
 const WINDOW_MS = 60_000

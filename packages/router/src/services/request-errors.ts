@@ -1,7 +1,6 @@
 import type { RequestError } from '@waiter/auth'
 import type { FailureReason, Outcome, SharedResource } from '@waiter/proxy'
-import type { DescriptorError, Maintenance, SuspensionRecord } from '@waiter/services'
-import { REQUEST_MESSAGES } from '@waiter/services'
+import { type DescriptorError, type Maintenance, REQUEST_MESSAGES, type SuspensionRecord } from '@waiter/services'
 import type { ServiceFailure } from '@waiter/slots'
 import { startFacts } from '../errors/visible-details.ts'
 import type { ServiceRuntime } from './service-runtime.ts'

@@ -1,7 +1,6 @@
 import { statSync } from 'node:fs'
 import type { ApiKey, KeySource } from '@waiter/auth'
-import type { Logger } from '@waiter/base'
-import { attempt } from '@waiter/base'
+import { attempt, type Logger } from '@waiter/base'
 import { VALUE_FILE_BYTES_MAX } from './file-limits.ts'
 import type { Settings } from './schema.ts'
 

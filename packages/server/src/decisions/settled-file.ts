@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Logger } from '@waiter/base'
-import { attempt } from '@waiter/base'
+import { attempt, type Logger } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 
 /** This file of the data directory lists the keys of the guards that applied at the last start, one in each line. */

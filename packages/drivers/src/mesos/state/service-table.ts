@@ -1,6 +1,5 @@
 import type { CancelTimer, Clock, Millis, ServiceId } from '@waiter/base'
-import type { PlatformResource, ServiceRecord } from '@waiter/schedulers'
-import { refusedStart } from '@waiter/schedulers'
+import { type PlatformResource, refusedStart, type ServiceRecord } from '@waiter/schedulers'
 import { countAllowed, type Inventory, type RemoteInstance } from '@waiter/schedulers/driver'
 import type { Obstacle, ServiceDefinition } from '@waiter/services'
 import type { StoredService, StoredTask } from './framework-store.ts'

@@ -4,8 +4,7 @@ import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { WaiterError } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
-import type { HostEngine } from '@waiter/drivers/container-parts'
-import { hasStatus, unlessGone } from '@waiter/drivers/container-parts'
+import { type HostEngine, hasStatus, unlessGone } from '@waiter/drivers/container-parts'
 import { Lanes, STATE_FILE } from '@waiter/drivers/process-parts'
 import {
   hashOf,

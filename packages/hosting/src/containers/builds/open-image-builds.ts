@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { type CancelTimer, HOUR_MS } from '@waiter/base'
-import type { HostEngine } from '@waiter/drivers/container-parts'
-import { unlessGone } from '@waiter/drivers/container-parts'
+import { type HostEngine, unlessGone } from '@waiter/drivers/container-parts'
 import type { StartStep } from '@waiter/drivers/process-parts'
 import type { EngineBuilder } from '../../host/releases/builds.ts'
 import type { ReleaseHost } from '../../host/releases/release-host.ts'

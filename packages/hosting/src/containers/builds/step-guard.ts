@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { Readable } from 'node:stream'
-import type { HostEngine } from '@waiter/drivers/container-parts'
-import { unlessGone } from '@waiter/drivers/container-parts'
+import { type HostEngine, unlessGone } from '@waiter/drivers/container-parts'
 
 /** Podman mounts its init program here. With `-P`, the program only waits. */
 const INIT = '/run/podman-init'

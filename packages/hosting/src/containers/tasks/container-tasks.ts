@@ -1,9 +1,10 @@
 import { fileURLToPath } from 'node:url'
-import type { ContainerRelayPlan, HostEngine } from '@waiter/drivers/container-parts'
 import {
+  type ContainerRelayPlan,
   createTaskSpec,
   type EngineFacts,
   findDirectories,
+  type HostEngine,
   planContainerRelay,
   readEngineFacts,
   removeContainer,

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
-import type { PendingStart, StartAdditions, StartStep } from '@waiter/drivers/process-parts'
-import { OUTPUT_FILES } from '@waiter/drivers/process-parts'
+import { OUTPUT_FILES, type PendingStart, type StartAdditions, type StartStep } from '@waiter/drivers/process-parts'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import type { FileNotes } from '../kept/file-notes.ts'

@@ -1,7 +1,6 @@
 /** A process that becomes the service's user, and puts the files of the archive on its input in their places. */
 import { execFileSync } from 'node:child_process'
-import type { UserIdentity } from '@waiter/drivers/process-parts'
-import { dropRights } from '@waiter/drivers/process-parts'
+import { dropRights, type UserIdentity } from '@waiter/drivers/process-parts'
 import type { RecoveryState } from '@waiter/services/data'
 import { makeEmpty, remove } from '../kept/trees.ts'
 import { type PutBackPlaces, putBack } from './put-back.ts'

@@ -3,8 +3,7 @@
  * no link that the application has planted leads to anything that the application could not reach itself.
  */
 import { text } from 'node:stream/consumers'
-import type { UserIdentity } from '@waiter/drivers/process-parts'
-import { dropRights } from '@waiter/drivers/process-parts'
+import { dropRights, type UserIdentity } from '@waiter/drivers/process-parts'
 import { carryOut, type KeepOrder } from './keep-orders.ts'
 
 export interface KeepJob {

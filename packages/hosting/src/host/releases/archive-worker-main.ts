@@ -7,8 +7,7 @@
  */
 import { createReadStream, createWriteStream, lstatSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
-import type { UserIdentity } from '@waiter/drivers/process-parts'
-import { dropRights } from '@waiter/drivers/process-parts'
+import { dropRights, type UserIdentity } from '@waiter/drivers/process-parts'
 import { type ArchiveContent, type ArchiveLimits, listFiles, repackFiles, unpackArchive } from '@waiter/releases'
 import { dependsOnPath } from './path-dependence.ts'
 

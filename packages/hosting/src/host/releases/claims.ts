@@ -3,7 +3,6 @@ import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
 import { type ReserveShare, withReserve } from '@waiter/base/node'
-import type { UserIdentity } from '@waiter/drivers/process-parts'
 import {
   endTree,
   isAlive,
@@ -12,6 +11,7 @@ import {
   readBootId,
   readStat,
   removeTree,
+  type UserIdentity,
 } from '@waiter/drivers/process-parts'
 
 const POLL_MS = 100

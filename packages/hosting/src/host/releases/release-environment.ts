@@ -1,8 +1,7 @@
 import { constants, existsSync, statSync } from 'node:fs'
 import { chmod, copyFile, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import type { UserIdentity } from '@waiter/drivers/process-parts'
-import { findBarrier, makePassable } from '@waiter/drivers/process-parts'
+import { findBarrier, makePassable, type UserIdentity } from '@waiter/drivers/process-parts'
 import type { ReleaseDirectories } from './release-directories.ts'
 
 /**

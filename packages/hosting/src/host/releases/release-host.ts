@@ -1,6 +1,5 @@
 import { type Clock, type Logger, WaiterError } from '@waiter/base'
-import type { CgroupPlace, FindIdentity } from '@waiter/drivers/process-parts'
-import { DiskShortage } from '@waiter/drivers/process-parts'
+import { type CgroupPlace, DiskShortage, type FindIdentity } from '@waiter/drivers/process-parts'
 import type { HostReleases, ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { SecretSealer, ServiceDefinition } from '@waiter/services'
 import type { ReleaseDirectories } from './release-directories.ts'

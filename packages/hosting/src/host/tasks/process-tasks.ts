@@ -1,7 +1,6 @@
 import { chownSync, mkdirSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { PrivateMount, RelayPlan, UserIdentity } from '@waiter/drivers/process-parts'
 import {
   Cgroup,
   type Cgroups,
@@ -10,7 +9,10 @@ import {
   Members,
   makePassable,
   openSharedCgroups,
+  type PrivateMount,
+  type RelayPlan,
   removeTree,
+  type UserIdentity,
 } from '@waiter/drivers/process-parts'
 import { isFollowed, type TerminalSize } from '@waiter/services'
 import type { Labeller } from '../aside/labeller.ts'

@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import type { Readable, Writable } from 'node:stream'
 import { MIB, silentLogger } from '@waiter/base'
 import { systemClock as clock } from '@waiter/base/node'
-import type { ProcessTree } from '@waiter/drivers/process-parts'
 import {
   type Cgroup,
   endTree,
   Members,
   MemoryUse,
   moveToCgroup,
+  type ProcessTree,
   placeCommand,
   readStat,
   UNVEIL,
