@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { flag, integer, ms, optionalText, section } from './schema-parts.ts'
+import { flag, integer, ms, optionalInteger, optionalText, section } from './schema-parts.ts'
 
 const nodeAddress = z.string().regex(/^[A-Za-z0-9.:_-]{1,253}$/, 'an IP address or a name, without a port')
 
@@ -31,18 +31,14 @@ export const cluster = section('The cluster, and how its nodes reach each other.
     .describe(
       'Address to listen on for other nodes. Default: `advertise`. Use `0.0.0.0` or `::` if that is a name or an address behind NAT.',
     ),
-  port: z
-    .int()
-    .min(0)
-    .max(64_000)
-    .optional()
-    .describe(
-      'First port for other nodes (`--cluster-port`). Each control node of this host uses two ports, ' +
-        'beginning with this one. Each router process uses two ports, beginning 20 higher. So with 9190, the ' +
-        'first control node has 9190 and 9191, and the first router process has 9210 and 9211. All ports use ' +
-        'TCP, and the second port of a router process also uses UDP. 0 means any free ports. The default is ' +
-        '9190 if other hosts can reach this one, and any free ports otherwise.',
-    ),
+  port: optionalInteger(
+    { min: 0, max: 64_000 },
+    'First port for other nodes (`--cluster-port`). Each control node of this host uses two ports, ' +
+      'beginning with this one. Each router process uses two ports, beginning 20 higher. So with 9190, the ' +
+      'first control node has 9190 and 9191, and the first router process has 9210 and 9211. All ports use ' +
+      'TCP, and the second port of a router process also uses UDP. 0 means any free ports. The default is ' +
+      '9190 if other hosts can reach this one, and any free ports otherwise.',
+  ),
   'leader-silence-ms': integer(
     { min: 400, max: 4_000, default: 1_000 },
     'A leader that hangs or is cut off is replaced after at least this time. Raise it on all control nodes if ' +

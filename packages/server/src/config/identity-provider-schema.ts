@@ -7,7 +7,7 @@ import {
   DEFAULT_SCOPES,
   DEFAULT_SUBJECT_PATTERN,
 } from './identity-provider-defaults.ts'
-import { flag, integer, optionalText, positive } from './schema-parts.ts'
+import { flag, integer, optionalText, positive, section } from './schema-parts.ts'
 
 const endpoint = z
   .string()
@@ -28,15 +28,13 @@ export const identityProvider = z
           '`oidc-token-uri` and `oidc-userinfo-uri`, from `/.well-known/openid-configuration` of the first ' +
           '`issuer`.',
       ),
-    'update-interval-ms': z
-      .int()
-      .min(1_000)
-      .default(60_000)
-      .describe('How often Waiter fetches the keys. It does so sooner if a web token names an unknown key.'),
-    'http-options': z
-      .strictObject({ 'timeout-ms': positive(5_000, 'Longest wait for an answer of the provider.') })
-      .prefault({})
-      .describe('Requests to the provider.'),
+    'update-interval-ms': integer(
+      { min: 1_000, default: 60_000 },
+      'How often Waiter fetches the keys. It does so sooner if a web token names an unknown key.',
+    ),
+    'http-options': section('Requests to the provider.', {
+      'timeout-ms': positive(5_000, 'Longest wait for an answer of the provider.'),
+    }),
     issuer: z
       .union([z.string().min(1).max(1_024), patterns])
       .default([])

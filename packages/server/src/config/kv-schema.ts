@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { optionalText } from './schema-parts.ts'
+import { integer, optionalText } from './schema-parts.ts'
 
 export const SENTINELS_MAX = 16
 
@@ -44,7 +44,7 @@ const redis = z
   .strictObject({
     host: host.optional().describe('Address or name of the primary.'),
     port: port.default(6_379).describe('Its port.'),
-    database: z.int().min(0).default(0).describe('Number of the database.'),
+    database: integer({ min: 0, default: 0 }, 'Number of the database.'),
     'key-prefix': z
       .string()
       .regex(/^[\w.:-]{1,64}$/, 'letters, digits, dot, colon, dash and underscore, at most 64')

@@ -3,7 +3,17 @@ import { parseRouterService } from '@waiter/services/cluster-names'
 import { z } from 'zod'
 import { containers } from './containers-schema.ts'
 import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
-import { flag, httpUrl, integer, ms, optionalFlag, optionalText, positive, section } from './schema-parts.ts'
+import {
+  flag,
+  httpUrl,
+  integer,
+  ms,
+  optionalFlag,
+  optionalInteger,
+  optionalText,
+  positive,
+  section,
+} from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */
 const portRange = z
@@ -103,14 +113,10 @@ const kubernetes = section('Instances as pods.', {
     'How long the requests of an [evicted pod](../operations/kubernetes-stops.md) may still run. 0: no ' +
       '`preStop` hook.',
   ),
-  'capacity-wait-secs': z
-    .int()
-    .min(0)
-    .max(86_400)
-    .optional()
-    .describe(
-      'How long a pod waits for a node or for quota before its requests fail at once. Default: 900 for a node, 5 for quota.',
-    ),
+  'capacity-wait-secs': optionalInteger(
+    { min: 0, max: 86_400 },
+    'How long a pod waits for a node or for quota before its requests fail at once. Default: 900 for a node, 5 for quota.',
+  ),
 })
 
 const mesosCredentials = z.strictObject({
@@ -204,21 +210,14 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       'Size at which the stdout file or the stderr file of an instance is rotated. Two older files of each ' +
         'are kept.',
     ),
-    'data-directory-bytes-max': z
-      .int()
-      .min(1)
-      .optional()
-      .describe(
-        'The [limit](../operations/disk-space.md#limit-data-directories) on each data directory. Default: none.',
-      ),
-    'user-pids-max': z
-      .int()
-      .min(16)
-      .max(4_194_304)
-      .optional()
-      .describe(
-        'The limit on processes and threads of one `run-as-user` on a host. It needs [cgroups](../operations/running.md#cgroups). Default: none.',
-      ),
+    'data-directory-bytes-max': optionalInteger(
+      { min: 1 },
+      'The [limit](../operations/disk-space.md#limit-data-directories) on each data directory. Default: none.',
+    ),
+    'user-pids-max': optionalInteger(
+      { min: 16, max: 4_194_304 },
+      'The limit on processes and threads of one `run-as-user` on a host. It needs [cgroups](../operations/running.md#cgroups). Default: none.',
+    ),
     'build-timeout-secs': integer(
       { min: 1, max: 86_400, default: 900 },
       'How long the command of a [build](builds.md#builds) may run.',

@@ -9,9 +9,19 @@ export const flag = (fallback: boolean, meaning: string) => z.boolean().default(
 /** Creates the schema of a switch whose default depends on other keys. */
 export const optionalFlag = (meaning: string) => z.boolean().optional().describe(meaning)
 
-/** Creates the schema of a whole number from `min` to `max`, both included. */
-export const integer = (range: { min: number; max: number; default: number }, meaning: string) =>
-  z.int().min(range.min).max(range.max).default(range.default).describe(meaning)
+/** Both ends are included. */
+interface Range {
+  readonly min: number
+  readonly max?: number
+}
+
+const within = ({ min, max }: Range) => (max === undefined ? z.int().min(min) : z.int().min(min).max(max))
+
+/** Creates the schema of a whole number in a range. */
+export const integer = (range: Range & { readonly default: number }, meaning: string) =>
+  within(range).default(range.default).describe(meaning)
+
+export const optionalInteger = (range: Range, meaning: string) => within(range).optional().describe(meaning)
 
 /** Creates the schema of a text that may be absent, but not empty. */
 export function optionalText(meaning: string, { charsMax }: { charsMax?: number } = {}) {

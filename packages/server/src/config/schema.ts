@@ -8,7 +8,17 @@ import { cluster } from './cluster-schema.ts'
 import { entitlementConfig } from './entitlement-schema.ts'
 import { kvConfig } from './kv-schema.ts'
 import { scheduler } from './scheduler-schema.ts'
-import { addresses, flag, headerName, integer, ms, optionalText, positive, section } from './schema-parts.ts'
+import {
+  addresses,
+  flag,
+  headerName,
+  integer,
+  ms,
+  optionalInteger,
+  optionalText,
+  positive,
+  section,
+} from './schema-parts.ts'
 import { server } from './server-schema.ts'
 import { instanceLogs, tracing } from './telemetry-schema.ts'
 
@@ -159,11 +169,7 @@ const requestLog = section(
   {
     enabled: flag(true, 'Whether Waiter writes it.'),
     directory: optionalText('Directory of the files. Default: `logs` in the data directory.'),
-    'file-bytes-max': z
-      .int()
-      .min(1024 * 1024)
-      .default(128 * 1024 * 1024)
-      .describe('Size at which a file is rotated.'),
+    'file-bytes-max': integer({ min: 1024 * 1024, default: 128 * 1024 * 1024 }, 'Size at which a file is rotated.'),
     'files-max': integer(
       { min: 1, max: 1_000, default: 4 },
       'How many files each router process keeps, including the one that it is writing.',
@@ -209,16 +215,12 @@ export const settingsSchema = z.strictObject({
     { min: 0, max: 65_535, default: 9091 },
     'Port of the first router; other nodes on this machine use the next ports. 0: any free port.',
   ),
-  'public-port': z
-    .int()
-    .min(0)
-    .max(65_535)
-    .optional()
-    .describe(
-      'A second port, for clients from outside. It serves the API and all services except [internal ' +
-        'services](internal-services.md). If you set `public-port`, internal services answer everybody who can ' +
-        'reach `port`.',
-    ),
+  'public-port': optionalInteger(
+    { min: 0, max: 65_535 },
+    'A second port, for clients from outside. It serves the API and all services except [internal ' +
+      'services](internal-services.md). If you set `public-port`, internal services answer everybody who can ' +
+      'reach `port`.',
+  ),
   workers: z
     .union([z.int().min(1).max(WORKERS_MAX), z.literal('auto')])
     .default('auto')

@@ -1,6 +1,6 @@
 import { MIB } from '@waiter/base'
 import { z } from 'zod'
-import { flag, httpUrl, section } from './schema-parts.ts'
+import { flag, httpUrl, integer, section } from './schema-parts.ts'
 
 const collector = (what: string) => ({
   'otlp-endpoint': httpUrl('http://localhost:4318')
@@ -29,16 +29,8 @@ export const tracing = section('[Traces](../operations/tracing.md) of requests.'
 
 export const instanceLogs = section('The [output of instances](../operations/logs.md) that run as processes.', {
   'retention-days': z.number().min(0.01).max(3_650).default(7).describe('How long output is kept.'),
-  'service-bytes-max': z
-    .int()
-    .min(MIB)
-    .default(32 * MIB)
-    .describe('How much output of one service a host keeps.'),
-  'host-bytes-max': z
-    .int()
-    .min(MIB)
-    .default(1024 * MIB)
-    .describe('How much output of all services a host keeps.'),
+  'service-bytes-max': integer({ min: MIB, default: 32 * MIB }, 'How much output of one service a host keeps.'),
+  'host-bytes-max': integer({ min: MIB, default: 1024 * MIB }, 'How much output of all services a host keeps.'),
   journal: flag(false, "Copy each line to Waiter's own log, which is the journal under systemd."),
   ...collector('each line'),
 })
