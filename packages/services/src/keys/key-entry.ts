@@ -57,6 +57,7 @@ export interface ParameterEntry extends KeyEntry {
 
 export const TEXT = { isTextHeader: true } as const
 export const OVERRIDABLE = { isOverridable: true } as const
+export const PRIVATE = { makesPrivate: true, isTokenOnly: true } as const
 export const NO_EFFECT = { hasNoEffect: true } as const
 
 type Entries = Readonly<Record<string, KeyEntry>>

@@ -20,6 +20,8 @@ export const STREAM_CLOSE_SECS = 5
 
 const checkUser = nameText(256)
 const checkTimeout = integerBetween(0, 3_600_000)
+/** A key in which `waiter deploy` notes something about the folder. */
+const DEPLOY_NOTE = { mayBeIgnored: 'any', isTokenOnly: true, isNotForObjects: true } as const
 
 /** The keys that users set besides the service parameters. A change of one makes no new version. */
 export const METADATA_ENTRIES = {
@@ -57,26 +59,20 @@ export const METADATA_ENTRIES = {
   },
   'deploy-commit': {
     since: '0.4.0',
-    mayBeIgnored: 'any',
-    isTokenOnly: true,
-    isNotForObjects: true,
+    ...DEPLOY_NOTE,
     check: checkDeployCommit,
     about: 'The Git commit of the folder that [`waiter deploy`](deploy.md#who-deployed-what) has uploaded.',
   },
   'deploy-findings': {
     since: '0.7.0',
-    mayBeIgnored: 'any',
-    isTokenOnly: true,
-    isNotForObjects: true,
+    ...DEPLOY_NOTE,
     check: checkDeployFindings,
     about:
       'What [makes the code unsafe](frameworks.md#what-stops-a-deployment) for others, with the variables that mend it.',
   },
   'deploy-hints': {
     since: '0.7.0',
-    mayBeIgnored: 'any',
-    isTokenOnly: true,
-    isNotForObjects: true,
+    ...DEPLOY_NOTE,
     check: nameText(256),
     about: 'Hashes of the [hints](deploy.md#the-result) that `waiter deploy` has printed.',
   },
@@ -90,9 +86,7 @@ export const METADATA_ENTRIES = {
   },
   'deploy-plan': {
     since: '0.4.0',
-    mayBeIgnored: 'any',
-    isTokenOnly: true,
-    isNotForObjects: true,
+    ...DEPLOY_NOTE,
     check: nameText(64),
     about: 'What `waiter deploy` has [recognised](detection.md) in the folder.',
   },

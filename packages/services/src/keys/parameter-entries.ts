@@ -25,7 +25,7 @@ import {
 } from './checks/parameter-checks.ts'
 import { BUSY_SECS_DEFAULT, checkBusyCheck, checkStaySecs, SESSION_IDLE_SECS_DEFAULT } from './checks/stay-checks.ts'
 import { HEALTH_CHECK_ENTRIES, LIVENESS_CHECK_ENTRIES } from './health-entries.ts'
-import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, TEXT } from './key-entry.ts'
+import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, PRIVATE, TEXT } from './key-entry.ts'
 import { KPA_ENTRIES } from './kpa-entries.ts'
 import {
   checkConfigMaps,
@@ -128,8 +128,7 @@ export const PARAMETER_ENTRIES = {
   'data-directory': {
     since: '0.3.0',
     mayBeIgnored: 'off',
-    isTokenOnly: true,
-    makesPrivate: true,
+    ...PRIVATE,
     check: booleanValue,
     about: 'Instances get a [directory that outlives them](../guides/data.md) in `$WAITER_DATA`.',
     aboutInObjects:
@@ -172,8 +171,7 @@ export const PARAMETER_ENTRIES = {
   },
   'fixed-port': {
     since: '0.4.0',
-    isTokenOnly: true,
-    makesPrivate: true,
+    ...PRIVATE,
     check: integerBetween(1, 65_535),
     about: 'The [port of a process](fixed-ports.md) that ignores `$PORT`. It needs `single-instance`.',
   },
@@ -208,9 +206,8 @@ export const PARAMETER_ENTRIES = {
   },
   internal: {
     since: '0.4.0',
-    isTokenOnly: true,
+    ...PRIVATE,
     isOwnerOnly: true,
-    makesPrivate: true,
     check: booleanValue,
     about: '`true`: only [callers inside](internal-services.md) reach the service.',
     aboutInObjects: 'Only callers in the cluster reach the service, and only by its DNS names. No Ingress does.',
@@ -240,9 +237,8 @@ export const PARAMETER_ENTRIES = {
   ...LIVENESS_CHECK_ENTRIES,
   links: {
     since: '0.7.0',
-    isTokenOnly: true,
+    ...PRIVATE,
     isOwnerOnly: true,
-    makesPrivate: true,
     check: checkLinks,
     about: 'Variables that get the URL of [another service](links.md), such as `{API_URL: shop-api}`.',
     aboutInObjects: 'Variables that get the URL of another object of this namespace, such as {API_URL: shop-api}.',
@@ -360,8 +356,7 @@ export const PARAMETER_ENTRIES = {
   'release-cmd': {
     since: '0.4.0',
     ...TEXT,
-    isTokenOnly: true,
-    makesPrivate: true,
+    ...PRIVATE,
     check: nonBlankText(),
     aboutInObjects:
       'A shell command, such as a migration, that must succeed before the first pod of a new version starts.',
@@ -447,8 +442,7 @@ export const PARAMETER_ENTRIES = {
   'single-instance': {
     since: '0.3.0',
     mayBeIgnored: 'off',
-    isTokenOnly: true,
-    makesPrivate: true,
+    ...PRIVATE,
     check: booleanValue,
     about: '[At most one instance](single-instance.md) of the token exists at any time.',
   },
