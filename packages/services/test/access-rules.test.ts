@@ -161,7 +161,6 @@ t.test('L1 reads and validates the login cookie', async t => {
   t.strictSame(content, ['alice@EXAMPLE', NOW, { 'expires-at': NOW / 1000 + 60, proof: 'key 1' }])
   const former = {
     principal: 'alice@EXAMPLE',
-    createdAtMs: NOW,
     expiresAtMs: NOW + 60_000,
     webToken: undefined,
     host: undefined,

@@ -4,7 +4,6 @@ import { isJsonObject, ownValue } from '../values/json.ts'
 /** The decrypted content of the `x-waiter-auth` cookie. */
 export interface AuthCookie {
   readonly principal: string
-  readonly createdAtMs: number
   readonly expiresAtMs: number
   /** The JWT from the user's OpenID Connect login, which is passed on to backends. */
   readonly webToken: string | undefined
@@ -63,7 +62,7 @@ export function readAuthCookie(content: unknown, nowMs: number, maxAgeSecs: numb
   const expiresAtMs = Math.min(expiresAtSecs * MS_PER_SECOND, createdAtMs + maxAgeSecs * MS_PER_SECOND)
   if (expiresAtMs <= nowMs) return undefined
   const [proof, host] = [textOrNone(ownValue(more, 'proof')), textOrNone(ownValue(more, 'host'))]
-  return { principal, createdAtMs, expiresAtMs, webToken: textOrNone(webToken), proof, host }
+  return { principal, expiresAtMs, webToken: textOrNone(webToken), proof, host }
 }
 
 function textOrNone(value: unknown): string | undefined {
