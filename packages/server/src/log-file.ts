@@ -1,7 +1,7 @@
 import { close, fstat, mkdir, open, read, rename, stat, write, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
-import { exceedsShare, type Logger } from '@waiter/base'
+import { exceedsShare, hasErrorCode, ignoreAbsence, type Logger } from '@waiter/base'
 import type { LogFileStats } from '@waiter/router'
 
 /** The maximum size of one disk write. */
@@ -272,9 +272,7 @@ export class LogFile {
     const { path, filesMax } = this.#options
     for (let age = filesMax - 1; age >= 1; age--) {
       const from = age === 1 ? path : `${path}.${age - 1}`
-      await this.#files.rename(from, `${path}.${age}`).catch((error: NodeJS.ErrnoException) => {
-        if (error.code !== 'ENOENT') throw error
-      })
+      await this.#files.rename(from, `${path}.${age}`).catch(ignoreAbsence)
     }
   }
 
@@ -344,9 +342,8 @@ async function makeDirectory(path: string, mayNeedParent = true): Promise<void> 
   try {
     await makeOneDirectory(path, { mode: DIRECTORY_MODE })
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    if (code === 'EEXIST') return
-    if (code !== 'ENOENT' || !mayNeedParent) throw error
+    if (hasErrorCode(error, 'EEXIST')) return
+    if (!hasErrorCode(error, 'ENOENT') || !mayNeedParent) throw error
     await makeDirectory(dirname(path))
     await makeDirectory(path, false)
   }

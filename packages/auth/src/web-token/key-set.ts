@@ -1,5 +1,5 @@
 import { createPublicKey, type KeyObject } from 'node:crypto'
-import { type BackoffLimits, type Clock, computeRetryMs, type Logger } from '@waiter/base'
+import { attempt, type BackoffLimits, type Clock, computeRetryMs, type Logger } from '@waiter/base'
 import type { JWK } from 'jose'
 import { algorithmsOf, type TokenAlgorithm } from './algorithms.ts'
 import type { FetchJson } from './fetch-json.ts'
@@ -169,12 +169,8 @@ function readKey(jwk: JWK, wanted: readonly TokenAlgorithm[]): TokenKey | undefi
   const id = typeof jwk.kid === 'string' && jwk.kid !== '' ? jwk.kid : undefined
   if (algorithms.length === 0 || (id?.length ?? 0) > KEY_ID_CHARS_MAX) return undefined
   const publicPart = publicPartOf(jwk)
-  try {
-    const key = createPublicKey({ format: 'jwk', key: { ...publicPart } })
-    return { id, algorithms, key, text: JSON.stringify([id, algorithms, publicPart]) }
-  } catch {
-    return undefined
-  }
+  const key = attempt(() => createPublicKey({ format: 'jwk', key: { ...publicPart } }))
+  return key && { id, algorithms, key, text: JSON.stringify([id, algorithms, publicPart]) }
 }
 
 /** Keeps only the public fields, in case a provider publishes private key material by mistake. */

@@ -1,5 +1,6 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
+import { hasErrorCode } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 import { FILE_BYTES_MAX, readTextFile } from '../documents/read-text.ts'
 import { cliError } from '../errors.ts'
@@ -32,7 +33,7 @@ export function readLogins(io: LoginIo): readonly Login[] {
     logins = JSON.parse(readTextFile(file, FILE_BYTES_MAX))?.logins
   } catch (error) {
     // Service accounts often have no home directory, or use another user's.
-    if (['ENOENT', 'ENOTDIR', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return []
+    if (hasErrorCode(error, 'ENOENT', 'ENOTDIR', 'EACCES')) return []
   }
   // The message of a syntax error is left out, because it may quote a key.
   if (!Array.isArray(logins) || !logins.every(isLogin))

@@ -1,4 +1,5 @@
 import { accessSync, constants, lstatSync, writeFileSync } from 'node:fs'
+import { hasErrorCode } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 import { cliError } from '../errors.ts'
 
@@ -6,7 +7,7 @@ import { cliError } from '../errors.ts'
  * The errors that mean that a file cannot be replaced but may still be writable: its directory is read-only, or it is a
  * mount point.
  */
-const NOT_REPLACEABLE = new Set(['EACCES', 'EBUSY', 'EPERM', 'EROFS'])
+const NOT_REPLACEABLE = ['EACCES', 'EBUSY', 'EPERM', 'EROFS']
 
 /**
  * Writes a file that the user has named.
@@ -18,8 +19,7 @@ export function saveFile(path: string, text: string, name: string, isNew = false
   try {
     if (isNew || !tryReplacing(path, text)) writeFileSync(path, text, { flag: isNew ? 'wx' : 'w' })
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST')
-      throw cliError('notDone', `There is already a file ${name}; --force replaces it`)
+    if (hasErrorCode(error, 'EEXIST')) throw cliError('notDone', `There is already a file ${name}; --force replaces it`)
     throw cliError('notDone', `cannot write ${name}: ${(error as Error).message}`, error)
   }
 }
@@ -37,7 +37,7 @@ function tryReplacing(path: string, text: string): boolean {
     replaceFile(path, text, { mode: stats.mode & 0o777, isDurable: true })
     return true
   } catch (error) {
-    if (NOT_REPLACEABLE.has((error as NodeJS.ErrnoException).code ?? '')) return false
+    if (hasErrorCode(error, ...NOT_REPLACEABLE)) return false
     throw error
   }
 }

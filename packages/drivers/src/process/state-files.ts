@@ -13,7 +13,7 @@ import { basename, join } from 'node:path'
 import { attempt, type InstanceId, type Logger, type ServiceId, type WaiterError } from '@waiter/base'
 import { type ReplaceOptions, replaceFile, withReserve } from '@waiter/base/node'
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import { isJsonObject, type ServiceDefinition } from '@waiter/services'
 import { withEndCause } from '../migrations/end-causes.ts'
 import { parseJson } from '../parse-json.ts'
 import { removeUsersDirectory } from './remove-tree.ts'
@@ -230,22 +230,15 @@ export function makePassable(path: string): void {
   chmodSync(path, 0o711)
 }
 
-/** An object of unknown content. Its fields are checked individually. */
-type Fields = Readonly<Record<string, unknown>>
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
 function parseStoredService(value: unknown): StoredService | null {
-  if (!isFields(value) || (value.format !== 1 && value.format !== 2) || !isDefinition(value.definition)) return null
+  if (!isJsonObject(value) || (value.format !== 1 && value.format !== 2) || !isDefinition(value.definition)) return null
   const requested = value.requested
   if (typeof requested !== 'number' || !Number.isSafeInteger(requested) || requested < 0) return null
   return { definition: value.definition, requested }
 }
 
 function parseStoredInstance(value: unknown): StoredInstance | null {
-  if (!isFields(value) || value.format !== 1) return null
+  if (!isJsonObject(value) || value.format !== 1) return null
   const { bootId, pid, startTicks, hasEnded, cgroup, container, definition, record } = value
   const isShaped =
     typeof bootId === 'string' &&
@@ -261,7 +254,9 @@ function parseStoredInstance(value: unknown): StoredInstance | null {
 }
 
 function isContainer(value: unknown): value is StoredContainer {
-  return isFields(value) && /^waiter-[\w-]+$/.test(String(value['name'])) && typeof value['isPublished'] === 'boolean'
+  return (
+    isJsonObject(value) && /^waiter-[\w-]+$/.test(String(value['name'])) && typeof value['isPublished'] === 'boolean'
+  )
 }
 
 function isPidOrNull(value: unknown): value is number | null {
@@ -270,9 +265,9 @@ function isPidOrNull(value: unknown): value is number | null {
 
 /** Checks only the fields that the scheduler reads, because Waiter wrote the file from a validated description. */
 function isDefinition(value: unknown): value is ServiceDefinition {
-  if (!isFields(value) || typeof value.id !== 'string' || !isFields(value.core)) return false
+  if (!isJsonObject(value) || typeof value.id !== 'string' || !isJsonObject(value.core)) return false
   const effective = value.effective
-  if (!isFields(effective)) return false
+  if (!isJsonObject(effective)) return false
   return (
     ['cmd', 'run-as-user', 'health-check-url'].every(key => typeof effective[key] === 'string') &&
     ['mem', 'ports', 'grace-period-secs', 'health-check-interval-secs'].every(key => typeof effective[key] === 'number')
@@ -280,7 +275,7 @@ function isDefinition(value: unknown): value is ServiceDefinition {
 }
 
 function isRecord(value: unknown): value is InstanceRecord {
-  if (!isFields(value)) return false
+  if (!isJsonObject(value)) return false
   const { extraPorts, flags } = value
   return (
     ['serviceId', 'instanceId', 'state', 'host', 'stderrTail'].every(key => typeof value[key] === 'string') &&
@@ -289,6 +284,6 @@ function isRecord(value: unknown): value is InstanceRecord {
     Array.isArray(extraPorts) &&
     extraPorts.every(port => typeof port === 'number') &&
     Array.isArray(flags) &&
-    isFields(value.extra)
+    isJsonObject(value.extra)
   )
 }

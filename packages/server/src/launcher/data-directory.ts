@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { attempt, WaiterError } from '@waiter/base'
+import { attempt, hasErrorCode, WaiterError } from '@waiter/base'
 import { DEFAULT_DATA_DIR, openReserve, replaceFile } from '@waiter/base/node'
 import { type HostIdentity, openHost } from '@waiter/cluster/host'
 import { decodeText } from '@waiter/services'
@@ -91,9 +91,8 @@ function makeDirectory(path: string, mode = DIRECTORY_MODE, mayNeedParent = true
   try {
     mkdirSync(path, { mode })
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    if (code === 'EEXIST') return
-    if (code !== 'ENOENT' || !mayNeedParent) throw error
+    if (hasErrorCode(error, 'EEXIST')) return
+    if (!hasErrorCode(error, 'ENOENT') || !mayNeedParent) throw error
     makeDirectory(dirname(path), PASSABLE_MODE)
     makeDirectory(path, mode, false)
   }

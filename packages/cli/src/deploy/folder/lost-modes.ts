@@ -1,7 +1,8 @@
 // The file systems of Windows, and some others, store no run bits, and Git checks a link out there as a small file.
 
-import { closeSync, lstatSync, openSync, readFileSync, readSync } from 'node:fs'
+import { lstatSync, readFileSync, readSync } from 'node:fs'
 import { join } from 'node:path'
+import { openFile } from '@waiter/base/node'
 import { type ArchivePath, type LostModes, toArchivePath } from '@waiter/releases'
 import { askGit, type Computer, type FileSystemLacks } from './ask-git.ts'
 
@@ -51,12 +52,8 @@ function readIndexModes(folder: string, computer: Computer): ReadonlyMap<string,
 }
 
 function beginsLikeProgram(file: string): boolean {
-  const descriptor = openSync(file, 'r')
-  try {
-    const bytes = Buffer.alloc(START_BYTES)
-    const start = bytes.toString('latin1', 0, readSync(descriptor, bytes))
-    return PROGRAM_STARTS.some(one => start.startsWith(one))
-  } finally {
-    closeSync(descriptor)
-  }
+  using opened = openFile(file)
+  const bytes = Buffer.alloc(START_BYTES)
+  const start = bytes.toString('latin1', 0, readSync(opened.fd, bytes))
+  return PROGRAM_STARTS.some(one => start.startsWith(one))
 }
