@@ -4,4 +4,5 @@ modules:
 lint:
   use: [STANDARD]
 breaking:
-  use: [FILE]
+  use: [FILE, FIELD_NO_DELETE_UNLESS_NUMBER_RESERVED, FIELD_NO_DELETE_UNLESS_NAME_RESERVED]
+  except: [FIELD_NO_DELETE]
