@@ -38,7 +38,7 @@ function countRequest(runtime: ServiceRuntime, nowMs: number, tookMs: number): v
   runtime.accept(nowMs - tookMs)
   runtime.metrics.onRequest(nowMs)
   runtime.metrics.onEnd(tookMs)
-  runtime.work.begin(nowMs - tookMs)
+  runtime.work.begin()
   runtime.work.end(200, nowMs - tookMs, nowMs)
   runtime.record(tookMs % 3 === 0, tookMs)
   runtime.machine.noteLeft(tookMs)

@@ -144,7 +144,7 @@ t.test('a refusal names the crowd that its request met', async t => {
   const w = begin(t, PRESSED)
   const fakes = [w.request(), w.request({ path: '/b' }), w.request()]
   fakes[2]!.end(completed(429))
-  t.has(routesOf(w)[0], { sends: 2, crowdAtSends: 2, crowdAtRefusals: 2 })
+  t.has(routesOf(w)[0], { sends: 2, crowdAtRefusals: 2 })
 })
 
 t.test('requests whose refusal is under way do not count in the crowd, unless it is slow', async t => {
@@ -156,7 +156,7 @@ t.test('requests whose refusal is under way do not count in the crowd, unless it
     const fakes = Array.from({ length: 4 }, () => w.request())
     w.nowMs += tookMs
     for (const fake of fakes.slice(1)) fake.end(completed(429))
-    t.has(routesOf(w)[0], { refusals: 3, crowdAtSends: crowd, crowdAtRefusals: crowd, refusedBeside }, `${tookMs} ms`)
+    t.has(routesOf(w)[0], { refusals: 3, crowdAtRefusals: crowd, refusedBeside }, `${tookMs} ms`)
   }
 })
 

@@ -2,8 +2,8 @@ import t from 'tap'
 import type { FakeExchange } from './support/fake-exchange.ts'
 import { completed, notSent, unanswered, type World, world } from './support/request-world.ts'
 
-const NOTHING = { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, lagMs: 0, left: 0 }
-const ANSWERED = { answers: 1, answerMs: 30, answerSquares: 900 }
+const NOTHING = { pending: 0, dropped: 0, answers: 0, answerMs: 0, lagMs: 0, left: 0 }
+const ANSWERED = { answers: 1, answerMs: 30 }
 const GONE = { kind: 'client-gone', phase: 'waiting', isBackendBusy: true } as const
 
 const workOf = (w: World) => w.runtime.loadRow().work
@@ -26,10 +26,10 @@ t.test('a request is pending until its head, and only a status below 500 is an a
     w.assign({ a: 1 })
     const fake = w.request()
     w.nowMs += 30
-    t.strictSame(workOf(w), { ...NOTHING, pending: 1, pendingMs: 30 })
+    t.strictSame(workOf(w), { ...NOTHING, pending: 1 })
     end(fake)
     w.nowMs += 5
-    t.strictSame(workOf(w), { ...NOTHING, pendingMs: 30, ...expected }, name)
+    t.strictSame(workOf(w), { ...NOTHING, ...expected }, name)
   }
 })
 
@@ -43,9 +43,9 @@ t.test(
     w.nowMs += 30
     sendHead(fake, 200)
     fake.end({ ...GONE, phase: 'response' })
-    t.strictSame(workOf(w), { ...NOTHING, ...ANSWERED, pendingMs: 30 })
+    t.strictSame(workOf(w), { ...NOTHING, ...ANSWERED })
     fake.targets[0]?.onBackendFree?.()
-    t.strictSame(workOf(w), { ...NOTHING, ...ANSWERED, pendingMs: 30 })
+    t.strictSame(workOf(w), { ...NOTHING, ...ANSWERED })
   },
 )
 
@@ -58,10 +58,10 @@ t.test('an abandoned request is pending until the instance is free, and a late h
     w.nowMs += 10
     fake.end(GONE)
     const [row] = w.table.collectLoads(false)
-    t.strictSame(row?.work, { ...NOTHING, pending: 1, pendingMs: 10, dropped: 1, left: 1 }, 'it is reported at once')
+    t.strictSame(row?.work, { ...NOTHING, pending: 1, dropped: 1, left: 1 }, 'it is reported at once')
     w.nowMs += 20
     fake.targets[0]?.onBackendFree?.(status)
-    t.strictSame(workOf(w), { ...NOTHING, pendingMs: 30, left: 1, dropped: 1, ...(status === 200 && ANSWERED) })
+    t.strictSame(workOf(w), { ...NOTHING, left: 1, dropped: 1, ...(status === 200 && ANSWERED) })
   }
 })
 

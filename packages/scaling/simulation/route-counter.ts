@@ -41,7 +41,6 @@ export class RouteCounter {
     counts.instantLogSeconds += work.instantLogSeconds
     counts.sends += work.sends
     counts.refusals += work.refusals
-    counts.crowdAtSends += work.crowdAtSends
     counts.crowdAtRefusals += work.crowdAtRefusals
     counts.refusedBeside += work.refusedBeside
     counts.quickestSeconds = Math.min(counts.quickestSeconds, work.quickestSeconds)
@@ -83,7 +82,6 @@ function noCounts(route: string): Counts {
     quickestOtherSeconds: Number.POSITIVE_INFINITY,
     sends: 0,
     refusals: 0,
-    crowdAtSends: 0,
     crowdAtRefusals: 0,
     refusedBeside: 0,
   }

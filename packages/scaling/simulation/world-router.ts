@@ -333,7 +333,6 @@ export class WorldRouter implements Door {
       counter.waiting -= 1
       counter.inFlight += 1
       counter.counts.sends += 1
-      counter.counts.crowdAtSends += ticket.crowd
     }
     if (this.#isRefused(visit.route, instance)) this.#refused.push(ticket)
     else this.#machine.send(instance, ticket, visit.route, visit.size)
@@ -367,7 +366,6 @@ export class WorldRouter implements Door {
       counter.counts.refusals += 1
       counter.counts.crowdAtRefusals += crowd - refusedBeside
       counter.counts.refusedBeside += refusedBeside
-      counter.counts.crowdAtSends -= later.length
     }
     respond(visit, 'bad')
     this.#release(ticket)

@@ -26,11 +26,10 @@ const period = fc
   .map(({ works, starting, times, ...rest }): Observation[] => {
     const routes = works.map(({ latency, crowd, ...counts }) => {
       const sends = counts.answers + counts.refusals
-      const crowds = { crowdAtRefusals: counts.refusals * crowd, crowdAtSends: (counts.refusals + sends) * (crowd / 2) }
       const inFlightSeconds = counts.inFlight * rest.seconds
       return answered(counts.answers, latency, {
         ...counts,
-        ...crowds,
+        crowdAtRefusals: counts.refusals * crowd,
         streams: Math.min(counts.inFlight, crowd >> 4),
         sends,
         inFlightSeconds,

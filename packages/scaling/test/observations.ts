@@ -12,7 +12,7 @@ export function workOf(changes: Partial<RouteWork> = {}): RouteWork {
   const counts = { inFlight: 0, streams: 0, waiting: 0, arrivals: 0, inFlightSeconds: TICK * (changes.inFlight ?? 0) }
   const ends = { answers: 0, logSeconds: 0, quickestSeconds: NONE, dropped: 0, left: 0 }
   const instants = { instants: 0, instantLogSeconds: 0, quickestOtherSeconds: changes.quickestSeconds ?? NONE }
-  const sends = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0, refusedBeside: 0 }
+  const sends = { sends: 0, refusals: 0, crowdAtRefusals: 0, refusedBeside: 0 }
   return { route: '/', ...counts, ...ends, ...instants, ...sends, ...changes }
 }
 

@@ -12,7 +12,6 @@ const noNews = () => ({
   answers: 0,
   sends: 0,
   refusals: 0,
-  crowdAtSends: 0,
   crowdAtRefusals: 0,
   refusedBeside: 0,
 })
@@ -29,7 +28,6 @@ function findLevel({ routers = 1, accepts = 2, coldMs = 0, seed = 1 }) {
     const endMs = Math.max(ms, coldMs) + (isRefused ? REFUSAL_MS : accepts * (50 + random.below(100)))
     open.push({ router, sentMs: ms, endMs, isRefused, crowd, beside: 0 })
     reports[router]!.news.sends += 1
-    reports[router]!.news.crowdAtSends += crowd
   }
   const end = (request: (typeof open)[number], ms: number) => {
     const [{ news }, own] = [reports[request.router]!, openAt(request.router)]
@@ -39,7 +37,6 @@ function findLevel({ routers = 1, accepts = 2, coldMs = 0, seed = 1 }) {
     if (!request.isRefused || ms - request.sentMs >= 500) return
     const later = own.slice(own.indexOf(request) + 1)
     for (const one of later) one.beside += 1
-    news.crowdAtSends -= later.length
     news.crowdAtRefusals -= request.beside
     news.refusedBeside += request.beside
   }

@@ -95,8 +95,8 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
 
 function listServices(leader: Leader, request: ListServicesRequest): ListServicesResponse {
   const { serviceId, pieceSize, afterServiceId } = request
-  if (serviceId !== '' || pieceSize === 0) {
-    const view = leader.view(serviceId === '' ? undefined : serviceId)
+  if (serviceId !== '') {
+    const view = leader.view(serviceId)
     return { ...view, services: view.services.map(fromServiceView), routers: [...view.routers], moreFollows: false }
   }
   const wanted = leader.serviceIds.filter(id => id > afterServiceId).sort()

@@ -137,7 +137,7 @@ function isSameList(one: readonly number[], other: readonly number[]): boolean {
 }
 
 function createWork(): WorkRow {
-  return { pending: 0, pendingMs: 0, answers: 0, answerMs: 0, answerSquares: 0, lagMs: 0, left: 0, dropped: 0 }
+  return { pending: 0, answers: 0, answerMs: 0, lagMs: 0, left: 0, dropped: 0 }
 }
 
 function createEntry(): InstanceLoad {

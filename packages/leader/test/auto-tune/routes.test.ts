@@ -7,7 +7,7 @@ import { service } from '../support/leader-world.ts'
 import type { ModelRouter } from '../support/model-router.ts'
 import { begin } from '../support/scaling-world.ts'
 
-const WORK = { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, lagMs: 0, left: 0 }
+const WORK = { pending: 0, dropped: 0, answers: 0, answerMs: 0, lagMs: 0, left: 0 }
 
 const rowOf = (route: string, changes: Partial<RouteRow> = {}): RouteRow => ({
   route,

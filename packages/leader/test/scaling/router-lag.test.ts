@@ -2,7 +2,7 @@ import t, { type Test } from 'tap'
 import { service } from '../support/leader-world.ts'
 import { begin } from '../support/scaling-world.ts'
 
-const NO_WORK = { pending: 0, pendingMs: 0, answerMs: 0, answerSquares: 0, left: 0, dropped: 0 }
+const NO_WORK = { pending: 0, answerMs: 0, left: 0, dropped: 0 }
 
 /** Gives one instance 3,000 answers a second with this lag, and then four times as many requests as it has slots. */
 async function overload(t: Test, level: number, lagMs: number) {

@@ -6,10 +6,8 @@ type Orders = { -readonly [Key in keyof ServiceLearner]?: ServiceLearner[Key] }
 /** A service gets a learner only if its routers report their work. */
 export const NO_WORK = {
   pending: 0,
-  pendingMs: 0,
   answers: 0,
   answerMs: 0,
-  answerSquares: 0,
   lagMs: 0,
   left: 0,
   dropped: 0,

@@ -4,10 +4,8 @@ import { LATENCY_OFFSET_SECONDS, SlowStart } from '@waiter/scaling'
 
 export const NO_WORK: WorkRow = {
   pending: 0,
-  pendingMs: 0,
   answers: 0,
   answerMs: 0,
-  answerSquares: 0,
   lagMs: 0,
   left: 0,
   dropped: 0,
@@ -84,7 +82,6 @@ export class ModelRoutes {
     news.quickestOtherSeconds = news.quickestSeconds
     work.answers += 1
     work.answerMs += ms
-    work.answerSquares += ms ** 2
   }
 
   /** Returns the routes that have requests, or news since the last call. */
@@ -104,7 +101,6 @@ export class ModelRoutes {
     const ms = this.#nowMs() - this.#atMs
     if (ms === 0) return
     this.#atMs += ms
-    this.#work.pendingMs += this.running.length * ms
     for (const { route } of this.running) this.#newsOf(route).inFlightSeconds += ms / 1_000
   }
 

@@ -202,14 +202,10 @@ export interface OutcomeRow {
 export interface WorkRow {
   /** The requests at an instance that have no response head yet, even if their client has left. */
   readonly pending: number
-  /** The value of `pending` integrated over time (requests × milliseconds). */
-  readonly pendingMs: number
   /** The response heads with a status below 500, even if they came after the client had left. */
   readonly answers: number
   /** The sum of the times from the grant of a slot to such a head. */
   readonly answerMs: number
-  /** The sum of the squares of those times, in ms². */
-  readonly answerSquares: number
   /** The sum of the router's event loop lags at those answers. Each lag has made an answer's time longer. */
   readonly lagMs: number
   /**

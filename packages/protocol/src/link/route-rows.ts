@@ -42,7 +42,6 @@ export function createRouteNews(): RouteNews {
     left: 0,
     refusals: 0,
     sends: 0,
-    crowdAtSends: 0,
     crowdAtRefusals: 0,
     refusedBeside: 0,
   }
@@ -61,7 +60,6 @@ export function addRouteNews(sum: RouteNews, news: Readonly<RouteNews>): void {
   sum.left += news.left
   sum.refusals += news.refusals
   sum.sends += news.sends
-  sum.crowdAtSends += news.crowdAtSends
   sum.crowdAtRefusals += news.crowdAtRefusals
   sum.refusedBeside += news.refusedBeside
 }

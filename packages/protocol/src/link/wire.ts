@@ -151,7 +151,6 @@ export function toServiceView(message: proto.ServiceView): ServiceView {
 
 export function fromServiceView(view: ServiceView): proto.ServiceView {
   return {
-    serviceId: view.definition.id,
     definitionJson: JSON.stringify(view.definition),
     summary: fromSummary(view.summary),
     instancesJson: JSON.stringify(view.instances),

@@ -174,7 +174,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     this.aimAt(slot, sessionLines, nowMs)
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     this.#isPending = true
-    this.load.work?.begin(nowMs)
+    this.load.work?.begin()
     this.beginTiming(slot.instanceId, this.#ticket, nowMs)
     if (!this.isApart) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
     exchange.forward(this)

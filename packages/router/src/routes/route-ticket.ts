@@ -26,8 +26,7 @@ export function isRefusal(status: number): boolean {
 /** Counts one router's sorted requests at one instance. */
 export interface Crowd {
   inFlight: number
-  /** `sends` and `refusals` are running totals. */
-  sends: number
+  /** A running total. */
   refusals: number
 }
 
@@ -56,7 +55,6 @@ export class RouteTicket implements RefusedRequest {
   #crowd: Crowd | undefined
   /** The figures of `#crowd` just before the request was sent. */
   #inFlightBefore = 0
-  #sendsBefore = 0
   #refusalsBefore = 0
   #sentAtMs = 0
   #status = 0
@@ -87,18 +85,16 @@ export class RouteTicket implements RefusedRequest {
     const { crowds } = this.#office
     let crowd = crowds.get(instanceId)
     if (crowd === undefined) {
-      crowd = { inFlight: 0, sends: 0, refusals: 0 }
+      crowd = { inFlight: 0, refusals: 0 }
       crowds.set(instanceId, crowd)
     }
     this.#crowd = crowd
     this.#inFlightBefore = crowd.inFlight++
-    this.#sendsBefore = crowd.sends++
     this.#refusalsBefore = crowd.refusals
     this.#sentAtMs = nowMs
     this.#isPatient = isPatient
     this.#isJudged = false
     this.#meter.news.sends += 1
-    this.#meter.news.crowdAtSends += this.#inFlightBefore
     this.#meter.addInFlight(1, nowMs)
     this.client.addInFlight(1, isPatient)
     this.#office.window?.noteSend(nowMs)
@@ -163,7 +159,6 @@ export class RouteTicket implements RefusedRequest {
     const refusedBeside = Math.min(this.#inFlightBefore, crowd.refusals - this.#refusalsBefore)
     news.refusedBeside += refusedBeside
     news.crowdAtRefusals -= refusedBeside
-    news.crowdAtSends -= crowd.sends - this.#sendsBefore - 1
     crowd.refusals += 1
   }
 

@@ -190,7 +190,7 @@ export class ServiceCounts {
       lastRequestMs: this.lastRequestMs,
       ...this.#results.read(),
       refused: this.refused,
-      work: (this.#work ?? new WorkMeter()).read(nowMs, lagMs),
+      work: (this.#work ?? new WorkMeter()).read(lagMs),
       outcomes: this.outcomes.take(nowMs),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),

@@ -7,17 +7,14 @@ export class WorkMeter {
   /** Those of `left` that an instance had. */
   dropped = 0
   #pending = 0
-  #pendingMs = 0
-  #countedAtMs = 0
   #answers = 0
   #answerMs = 0
-  #answerSquares = 0
   #lagMs = 0
   #answersRead = 0
 
   /** Counts a request that goes to an instance. */
-  begin(nowMs: number): void {
-    this.#addPending(1, nowMs)
+  begin(): void {
+    this.#pending += 1
   }
 
   /** Counts a time for which the router has kept a request that had a slot. A lag is half of the delay that it causes. */
@@ -27,34 +24,23 @@ export class WorkMeter {
 
   /** Ends the wait for a response head. @param status undefined if no head came */
   end(status: number | undefined, grantedAtMs: number, nowMs: number): void {
-    this.#addPending(-1, nowMs)
+    this.#pending -= 1
     if (status === undefined || status >= 500) return
-    const tookMs = nowMs - grantedAtMs
     this.#answers += 1
-    this.#answerMs += tookMs
-    this.#answerSquares += tookMs * tookMs
+    this.#answerMs += nowMs - grantedAtMs
   }
 
   /** @param lagMs the event loop's lag, which counts for each answer since the last call */
-  read(nowMs: number, lagMs: number): WorkRow {
-    this.#addPending(0, nowMs)
+  read(lagMs: number): WorkRow {
     this.#lagMs += lagMs * (this.#answers - this.#answersRead)
     this.#answersRead = this.#answers
     return {
       pending: this.#pending,
-      pendingMs: this.#pendingMs,
       answers: this.#answers,
       answerMs: this.#answerMs,
-      answerSquares: this.#answerSquares,
       lagMs: this.#lagMs,
       left: this.left,
       dropped: this.dropped,
     }
-  }
-
-  #addPending(change: number, nowMs: number): void {
-    this.#pendingMs += this.#pending * (nowMs - this.#countedAtMs)
-    this.#countedAtMs = nowMs
-    this.#pending += change
   }
 }

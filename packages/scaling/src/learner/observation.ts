@@ -48,12 +48,7 @@ export interface RouteWork {
   readonly refusals: number
   /** The requests that got a slot. */
   readonly sends: number
-  /**
-   * The sum over `sends` of the requests that the same router already had in flight at that instance. A quickly refused
-   * request is subtracted again when its refusal arrives, so the figure of one observation can be negative.
-   */
-  readonly crowdAtSends: number
-  /** The same sum over the requests that were then refused. */
+  /** The sum over the refused requests of the requests that the same router already had in flight at their instance. */
   readonly crowdAtRefusals: number
   /** The requests that are left out of `crowdAtRefusals`, because they were refused too. */
   readonly refusedBeside: number

@@ -12,7 +12,7 @@ const IDLE_SECONDS_MAX = 300
 const NO_REQUESTS = { inFlight: 0, streams: 0, waiting: 0, inFlightSeconds: 0, arrivals: 0 }
 const NO_ANSWERS = { answers: 0, logSeconds: 0, quickestSeconds: NONE, dropped: 0, left: 0 }
 const NO_INSTANTS = { instants: 0, instantLogSeconds: 0, quickestOtherSeconds: NONE }
-const NO_SENDS = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0, refusedBeside: 0 }
+const NO_SENDS = { sends: 0, refusals: 0, crowdAtRefusals: 0, refusedBeside: 0 }
 const IDLE: RouteWork = { route: '', ...NO_REQUESTS, ...NO_ANSWERS, ...NO_INSTANTS, ...NO_SENDS }
 
 export class RouteTable {

@@ -254,7 +254,6 @@ export interface RouteLoad {
   left: number;
   refusals: number;
   sends: number;
-  crowdAtSends: number;
   crowdAtRefusals: number;
   streams: number;
   instants: number;
@@ -279,11 +278,9 @@ export interface InstanceOutcomes {
 /** What the instances of a service achieve with one router's requests. See `WorkRow` (packages/protocol). */
 export interface ServiceWork {
   pending: number;
-  pendingMs: number;
   dropped: number;
   answers: number;
   answerMs: number;
-  answerSquares: number;
   left: number;
   lagMs: number;
 }
@@ -541,7 +538,7 @@ export interface ListServicesRequest {
   serviceId: string;
   /**
    * When all are listed: the approximate size of a page, in characters. Pages are ordered by id and begin after
-   * `after_service_id`. 0 lists all at once.
+   * `after_service_id`.
    */
   pieceSize: number;
   afterServiceId: string;
@@ -562,7 +559,6 @@ export interface RouterView {
 }
 
 export interface ServiceView {
-  serviceId: string;
   definitionJson: string;
   summary:
     | ServiceSummary
@@ -2622,7 +2618,6 @@ function createBaseRouteLoad(): RouteLoad {
     left: 0,
     refusals: 0,
     sends: 0,
-    crowdAtSends: 0,
     crowdAtRefusals: 0,
     streams: 0,
     instants: 0,
@@ -2669,9 +2664,6 @@ export const RouteLoad: MessageFns<RouteLoad> = {
     }
     if (message.sends !== 0) {
       writer.uint32(96).uint64(message.sends);
-    }
-    if (message.crowdAtSends !== 0) {
-      writer.uint32(105).double(message.crowdAtSends);
     }
     if (message.crowdAtRefusals !== 0) {
       writer.uint32(113).double(message.crowdAtRefusals);
@@ -2801,14 +2793,6 @@ export const RouteLoad: MessageFns<RouteLoad> = {
             }
 
             message.sends = longToNumber(reader.uint64());
-            continue;
-          }
-          case 13: {
-            if (tag !== 105) {
-              break;
-            }
-
-            message.crowdAtSends = reader.double();
             continue;
           }
           case 14: {
@@ -3017,16 +3001,13 @@ export const InstanceOutcomes: MessageFns<InstanceOutcomes> = {
 };
 
 function createBaseServiceWork(): ServiceWork {
-  return { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0, lagMs: 0 };
+  return { pending: 0, dropped: 0, answers: 0, answerMs: 0, left: 0, lagMs: 0 };
 }
 
 export const ServiceWork: MessageFns<ServiceWork> = {
   encode(message: ServiceWork, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.pending !== 0) {
       writer.uint32(8).uint32(message.pending);
-    }
-    if (message.pendingMs !== 0) {
-      writer.uint32(17).double(message.pendingMs);
     }
     if (message.dropped !== 0) {
       writer.uint32(24).uint64(message.dropped);
@@ -3036,9 +3017,6 @@ export const ServiceWork: MessageFns<ServiceWork> = {
     }
     if (message.answerMs !== 0) {
       writer.uint32(41).double(message.answerMs);
-    }
-    if (message.answerSquares !== 0) {
-      writer.uint32(49).double(message.answerSquares);
     }
     if (message.left !== 0) {
       writer.uint32(56).uint64(message.left);
@@ -3070,14 +3048,6 @@ export const ServiceWork: MessageFns<ServiceWork> = {
             message.pending = reader.uint32();
             continue;
           }
-          case 2: {
-            if (tag !== 17) {
-              break;
-            }
-
-            message.pendingMs = reader.double();
-            continue;
-          }
           case 3: {
             if (tag !== 24) {
               break;
@@ -3100,14 +3070,6 @@ export const ServiceWork: MessageFns<ServiceWork> = {
             }
 
             message.answerMs = reader.double();
-            continue;
-          }
-          case 6: {
-            if (tag !== 49) {
-              break;
-            }
-
-            message.answerSquares = reader.double();
             continue;
           }
           case 7: {
@@ -5165,7 +5127,6 @@ export const RouterView: MessageFns<RouterView> = {
 
 function createBaseServiceView(): ServiceView {
   return {
-    serviceId: "",
     definitionJson: "",
     summary: undefined,
     instancesJson: "",
@@ -5177,9 +5138,6 @@ function createBaseServiceView(): ServiceView {
 
 export const ServiceView: MessageFns<ServiceView> = {
   encode(message: ServiceView, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.serviceId !== "") {
-      writer.uint32(10).string(message.serviceId);
-    }
     if (message.definitionJson !== "") {
       writer.uint32(18).string(message.definitionJson);
     }
@@ -5214,14 +5172,6 @@ export const ServiceView: MessageFns<ServiceView> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.serviceId = reader.string();
-            continue;
-          }
           case 2: {
             if (tag !== 18) {
               break;
