@@ -36,10 +36,6 @@ export class ServiceJournal {
     return this.#sinceMs
   }
 
-  get firstFailureMs(): Millis | null {
-    return this.#firstFailureMs ?? null
-  }
-
   /** Records that this leader is starting the service. */
   begin(cause: string, clocks: Clocks): void {
     this.isComplete = true

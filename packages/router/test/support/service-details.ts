@@ -1,3 +1,4 @@
+import { systemClock } from '@waiter/base'
 import { describeInstances, describeStatus, faultOfProblem, ServiceJournal, type ServiceView } from '@waiter/protocol'
 import type { ServiceDetails } from '@waiter/status'
 
@@ -6,6 +7,7 @@ export function detailsOfView(view: ServiceView): ServiceDetails {
   const { definition, summary, instances } = view
   const journal = new ServiceJournal()
   for (const record of instances) journal.observe(record, undefined, definition)
+  if (summary.problem !== null) journal.noteState('failing', systemClock)
   const status = describeStatus({
     definition,
     summary,
@@ -13,7 +15,7 @@ export function detailsOfView(view: ServiceView): ServiceDetails {
     waiting: Math.max(0, summary.outstanding - summary.healthy * definition.effective['concurrency-level']),
     isScalingDown: summary.scalingState === 'scale-down',
     known: { overridden: [], failures: {}, obstacle: summary.problem ? faultOfProblem(summary.problem) : undefined },
-    sinceMs: summary.problem === null ? null : journal.firstFailureMs,
+    sinceMs: journal.sinceMs,
     recent: null,
     errorsSinceMs: null,
   })
