@@ -30,6 +30,8 @@ export class ProcessCosts {
       let [usedMs, largestMib] = [0, 0]
       for (const pid of this.#findPids(role)) {
         const [cpuMs, mib] = [readCpuMs(pid), Math.round(readOwnMib(pid))]
+        // A process that has just been killed has no memory, and has lost the time of most of its threads.
+        if (Number.isNaN(mib)) continue
         usedMs += cpuMs - (this.#cpuMsByPid.get(pid) ?? 0)
         this.#cpuMsByPid.set(pid, cpuMs)
         this.totalMib += mib
