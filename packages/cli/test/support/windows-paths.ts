@@ -30,14 +30,16 @@ const REPLACEMENTS: Readonly<Record<string, object>> = {
   },
 }
 
-/** This affects the sources of the command and of `@waiter/releases` that the process imports afterwards. */
+/** The sources of the command and of `@waiter/releases`, and the module through which they open files. */
+const AFFECTED = /\/packages\/(cli\/src\/|releases\/src\/|base\/src\/node\/open-file\.ts)/
+
+/** This affects only the modules that the process imports afterwards. */
 export function useWindowsPaths(): void {
   Object.assign(globalThis, { windowsModules: REPLACEMENTS })
   registerHooks({
     resolve(name, context, next) {
       const replacement = REPLACEMENTS[name]
-      if (replacement === undefined || !/\/packages\/(cli|releases)\/src\//.test(context.parentURL ?? ''))
-        return next(name, context)
+      if (replacement === undefined || !AFFECTED.test(context.parentURL ?? '')) return next(name, context)
       const source = `export * from '${name}'; export const { ${Object.keys(replacement)} } = windowsModules['${name}']`
       return { url: `data:text/javascript,${encodeURIComponent(source)}`, shortCircuit: true }
     },

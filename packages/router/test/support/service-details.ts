@@ -1,4 +1,4 @@
-import { systemClock } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import { describeInstances, describeStatus, faultOfProblem, ServiceJournal, type ServiceView } from '@waiter/protocol'
 import type { ServiceDetails } from '@waiter/status'
 
