@@ -9,7 +9,7 @@ import { LATEST_RELEASE, RECORDED_CONFIG, unpackPrograms } from '../support/rele
 import { COMMANDS } from './commands.ts'
 import { CORRECTIONS, type Correction } from './corrections.ts'
 import { readManual } from './documented.ts'
-import { LIBRARIES } from './libraries.ts'
+import { isMemberOfLostExport, LIBRARIES } from './libraries.ts'
 import { LOGS } from './logs.ts'
 import type { Probe, Subject } from './probe.ts'
 import { LAST_REQUESTS, REQUESTS } from './requests.ts'
@@ -45,6 +45,7 @@ async function compare(
   const [before, after] = await Promise.all([observe(released), observe(today)])
   const gone = [...before].filter(fact => {
     if (after.has(fact) || !isDocumented(fact)) return false
+    if (isMemberOfLostExport(fact, after)) return false
     const correction = CORRECTIONS.find(one => one.probe === probe.name && one.facts.test(fact))
     if (correction !== undefined) needed.add(correction)
     return correction === undefined

@@ -19,6 +19,12 @@ export const LIBRARIES: readonly Probe[] = ['raft-ts', 'proxy', 'gossip'].map(fo
   },
 }))
 
+/** An export that is gone counts by its own name. Its members say nothing more, as most have common names such as `length`. */
+export function isMemberOfLostExport(fact: string, present: ReadonlySet<string>): boolean {
+  const [, entry, owner] = /^(\S+) member (\w+)\./.exec(fact) ?? []
+  return owner !== undefined && !present.has(`${entry} function ${owner}`)
+}
+
 function readSource({ programs }: Subject, file: string): string {
   return readFileSync(join(programs, 'packages', file), 'utf8')
 }
