@@ -14,7 +14,7 @@ import { simulate as simulateTraffic } from '../../../benchmarks/traffic/simulat
 import { GROUPS } from '../../../benchmarks/verdicts/mix.ts'
 import { RULES } from '../../../benchmarks/verdicts/rules.ts'
 import { simulate as simulateVerdict } from '../../../benchmarks/verdicts/simulate.ts'
-import type { WorldResult } from '../src/simulator/index.ts'
+import type { WorldResult } from '../simulation/index.ts'
 
 const SEEDS = process.env['TEST_LONG'] === undefined ? 1 : 20
 const isAmount = (value: number): boolean => Number.isFinite(value) && value >= 0
