@@ -3,7 +3,7 @@ import type { ApiClient } from './api/api-client.ts'
 import type { CurrentPolicy } from './spec/current-policy.ts'
 import type { Times } from './times.ts'
 
-/** What the parts of the driver share while this node leads. */
+/** The parts of the driver share this context while this node leads. */
 export interface LeaderContext {
   readonly clock: Clock
   /** Aborts when this node stops leading. */

@@ -24,10 +24,10 @@ export const HISTORY_COLUMNS = {
   'instance-seconds': 'The time that all instances together ran.',
   'cold-starts': 'The starts of a first instance for which a request waited.',
   'cold-start-seconds': 'The time that these starts took together.',
-  // It compares with the parameter `mem`.
+  // This figure compares with the parameter `mem`.
   mem: 'The mean memory of one instance in MiB.',
   'mem-peak': 'The highest memory of one instance in MiB.',
-  // It compares with the parameter `cpus`.
+  // This figure compares with the parameter `cpus`.
   cpus: 'The mean number of cores that one instance used.',
   'cpu-wait-seconds': 'The time that the threads of all instances waited for a core. 0 where that cannot be measured.',
   'measured-seconds': 'The instance time for which `mem` and `cpus` were measured.',
