@@ -1,14 +1,13 @@
 import { type RouterId, type ServiceId, WaiterError } from '@waiter/base'
-import { notLeader } from '@waiter/protocol'
+import { type LeaderQuestions, notLeader } from '@waiter/protocol'
 import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import { leasesOf } from '../services/service-leases.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
 import { checkEarlierInstances } from './earlier-instances.ts'
 import { LostInquiry } from './lost-inquiry.ts'
-import { LostRouters } from './lost-routers.ts'
+import { LostRouters, OPINION_MS_MAX } from './lost-routers.ts'
 import { PendingDeaths } from './pending-deaths.ts'
-import { isReachableByOthers } from './reachability.ts'
 import type { RouterQuestions } from './router-questions.ts'
 import { isSameWorker, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
 import type { Subscriptions } from './subscriptions.ts'
@@ -42,7 +41,7 @@ export class RouterLifecycle implements SessionSource {
     this.#lost = new LostRouters({
       clock,
       deadAfterMs: settings.routerDeadAfterMs,
-      isReachable: routerId => isReachableByOthers(routerId, questions, sessions.values()),
+      isReachable: routerId => this.#isReachableByOthers(routerId).catch(() => false),
       // Only the current leader may declare a router dead, and a successful store write proves leadership. The router
       // can still reconnect until the write succeeds.
       onDead: routerId => this.#registry.markDead(routerId, () => this.#timeOut(routerId)),
@@ -260,6 +259,14 @@ export class RouterLifecycle implements SessionSource {
   /** Returns true if the router is attached, lost, or already declared dead. */
   #isKnown(routerId: RouterId): boolean {
     return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#deaths.isPending(routerId)
+  }
+
+  /** Returns true if any attached router answers in time that it can reach this router by gossip. */
+  async #isReachableByOthers(routerId: RouterId): Promise<boolean> {
+    const topic: keyof LeaderQuestions = 'hears-router'
+    const question = { topic, argumentJson: JSON.stringify({ routerId }) }
+    const { answers } = await this.#questions.ask(this.#state.sessions.values(), question, OPINION_MS_MAX)
+    return answers.some(({ answerJson }) => answerJson === 'true')
   }
 
   /** A new router with the same worker id proves that the previous one has exited, so its slots can be freed without waiting. */

@@ -15,7 +15,6 @@ import type { ServiceDefinition } from '@waiter/services'
 import { EVERYBODY_MAX } from '@waiter/slots'
 import { StoreMirror } from '@waiter/store/port'
 import type { HistoryRecorder } from '../history/history-recorder.ts'
-import { isDormant } from '../services/is-dormant.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { hasOwnRequests } from '../services/router-load.ts'
 import { MANY_SERVICES, nextBeatMs } from './common-beat.ts'
@@ -222,4 +221,16 @@ export class LeaderState {
 function isIdleAt({ loads, subscribers }: ManagedService, routerId: RouterId): boolean {
   const load = loads.of(routerId)
   return load === undefined ? subscribers.homes.includes(routerId) : !hasOwnRequests(load)
+}
+
+/**
+ * Returns true if a service has no instance and nobody waits for one. A leader may know thousands of these, so work on
+ * them comes after the work on all others.
+ */
+function isDormant(service: ManagedService, clock: Clock): boolean {
+  if (service.requested + service.stopping > 0 || !service.isCreated || service.deletion !== undefined) return false
+  return (
+    service.successions.size + service.removals.size + service.staying().length === 0 &&
+    !service.isAskedFor(clock.nowMs())
+  )
 }
