@@ -1,6 +1,7 @@
 import type { ServerDuplexStream, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import { BoundedMap, type Logger, WaiterError } from '@waiter/base'
 import {
+  createUnaryAnswer,
   fillPiece,
   fromInstancesChange,
   fromServiceView,
@@ -35,20 +36,15 @@ import { toSessionStream } from './session-stream.ts'
  * @param current returns the leader if this node leads, and throws `WTR_NOT_LEADER` otherwise
  */
 export function createCoordinatorHandlers(current: () => Leader, log: Logger): CoordinatorServiceServer {
-  const answer = async <Response>(callback: sendUnaryData<Response>, work: () => Promise<Response>): Promise<void> => {
-    try {
-      callback(null, await work())
-    } catch (error) {
-      // A starting router may call a node that has been elected, but does not lead yet.
-      const level = (error as { code?: unknown }).code === 'WTR_NOT_LEADER' ? 'debug' : 'warn'
-      log[level]({ err: error }, 'the leader could not serve a call from a router')
-      callback(toServiceError(error))
-    }
-  }
+  const answer = createUnaryAnswer(error => {
+    // A starting router may call a node that has been elected, but does not lead yet.
+    const level = (error as { code?: unknown }).code === 'WTR_NOT_LEADER' ? 'debug' : 'warn'
+    log[level]({ err: error }, 'the leader could not serve a call from a router')
+  })
   const unary =
     <Request, Response>(work: (request: Request) => Promise<Response>) =>
     (call: ServerUnaryCall<Request, Response>, callback: sendUnaryData<Response>): void =>
-      void answer(callback, () => work(call.request))
+      answer(callback, () => work(call.request))
   const needs = new TurnLimit(NEEDS_PER_TURN_FIRST)
   return {
     attach: call => serveRouter(current, call, needs, log),

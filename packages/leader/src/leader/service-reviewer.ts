@@ -46,24 +46,13 @@ export class ServiceReviewer {
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
   readonly #subscriptions: Subscriptions
-  readonly #successions: SuccessionController
-  readonly #handovers: DirectoryHandovers
-  readonly #autoscaler: Autoscaler
-  readonly #stays: StayKeeper
+  readonly #parts: ReviewerParts
 
-  constructor(
-    state: LeaderState,
-    commands: ServiceCommands,
-    subscriptions: Subscriptions,
-    { successions, handovers, autoscaler, stays }: ReviewerParts,
-  ) {
+  constructor(state: LeaderState, commands: ServiceCommands, subscriptions: Subscriptions, parts: ReviewerParts) {
     this.#state = state
     this.#commands = commands
     this.#subscriptions = subscriptions
-    this.#successions = successions
-    this.#handovers = handovers
-    this.#autoscaler = autoscaler
-    this.#stays = stays
+    this.#parts = parts
   }
 
   /**
@@ -72,7 +61,7 @@ export class ServiceReviewer {
    */
   create(service: ManagedService, countMin = 0): void {
     const { clock, scheduler, fence, log } = this.#state
-    const count = this.#autoscaler.decideFirst(service, countMin)
+    const count = this.#parts.autoscaler.decideFirst(service, countMin)
     if (count === undefined) return
     log.info({ serviceId: service.id, count }, 'starting a service on demand')
     changeRequested(this.#state, service, 'start', async () => {
@@ -112,7 +101,7 @@ export class ServiceReviewer {
   noteLoad(service: ManagedService, nowMs: number, hasProblems: boolean): void {
     if (service.loads.outstanding <= service.reviewsLoadAbove) return
     const dueMs = this.#loadReviewAtMs(service, nowMs)
-    const atMs = hasProblems ? dueMs : Math.max(dueMs, this.#autoscaler.calmUntilMs(service))
+    const atMs = hasProblems ? dueMs : Math.max(dueMs, this.#parts.autoscaler.calmUntilMs(service))
     this.#state.reviews.touchBy(service, atMs, nowMs)
     // While the review of a calm service waits, any further report may bring it forward.
     if (atMs === dueMs) service.reviewsLoadAbove = service.lastDecision?.to ? calmLoadMaxOf(service) : 0
@@ -125,18 +114,18 @@ export class ServiceReviewer {
     // The pending scheduler call triggers a review when it ends.
     if (isScaling) return Number.POSITIVE_INFINITY
     if (lastDecision === undefined || !isCreated) return nowMs
-    return this.#autoscaler.earliestDecisionMs(service, lastDecision, nowMs)
+    return this.#parts.autoscaler.earliestDecisionMs(service, lastDecision, nowMs)
   }
 
   /** @returns when the next review is due if no event comes first */
   review(service: ManagedService, nowMs: number): number {
     service.reviewsLoadAbove = -1
-    this.#stays.beginReview(service)
+    this.#parts.stays.beginReview(service)
     const nextMs = this.#reconcile(service, nowMs)
     for (const routerId of updateRouteOrders(service, this.#state.sessions, nowMs))
       this.#state.sessions.get(routerId)?.markDirty(service.id)
     const nextStartMs = nextSlowStartReviewMs(service, nowMs)
-    return Math.min(nextMs, nextStartMs, this.#stays.endReview(service), this.#reviewRouting(service, nowMs))
+    return Math.min(nextMs, nextStartMs, this.#parts.stays.endReview(service), this.#reviewRouting(service, nowMs))
   }
 
   /** Follows the scaling decision, and ends newest-first even if no further report comes. @returns when to check again */
@@ -148,6 +137,7 @@ export class ServiceReviewer {
 
   #reconcile(service: ManagedService, nowMs: number): number {
     const { settings, sessions } = this.#state
+    const { successions, handovers, autoscaler, stays } = this.#parts
     const nextUseMs = this.#noteUse(service, nowMs)
     this.#publishSummary(service, nowMs)
     const nextSubscriberMs = Math.min(service.startWatch.nextPublishMs, this.#subscriptions.review(service, nowMs))
@@ -156,11 +146,11 @@ export class ServiceReviewer {
     const { ids: expired, nextMs: nextExpiryMs } = service.expired(nowMs, settings.suspectAfterFailures)
     if (service.deletion === undefined) {
       const nextCreateMs = this.#createAgain(service, nowMs)
-      const nextSuccessionMs = this.#successions.review(service, nowMs)
-      const nextHandoverMs = this.#handovers.review(service, nowMs, this.#autoscaler)
-      const nextDecisionMs = this.#autoscaler.decide(service, expired, nowMs)
+      const nextSuccessionMs = successions.review(service, nowMs)
+      const nextHandoverMs = handovers.review(service, nowMs, autoscaler)
+      const nextDecisionMs = autoscaler.decide(service, expired, nowMs)
       const nextGarbageMs = Math.min(this.#considerGarbage(service, nowMs), this.#timeOutHeld(service, nowMs))
-      this.#stays.endIdleSessions(service, nowMs)
+      stays.endIdleSessions(service, nowMs)
       const nextHoldersMs = this.#share(service, nowMs)
       this.#stopReleased(service, nowMs)
       const needsTurn = sessions.size > 1 && service.loads.waiting > 0 && service.ledger.needsTurns
@@ -278,7 +268,7 @@ export class ServiceReviewer {
       if (nowMs >= overdueAtMs - GOODBYE_MS) this.#state.sayGoodbye(service, removal)
       const isOverdue = nowMs >= overdueAtMs
       if (!service.ledger.isReleased(instanceId) && !isOverdue) continue
-      const reason = this.#stays.permitStop(service, instanceId, removal, nowMs)
+      const reason = this.#parts.stays.permitStop(service, instanceId, removal, nowMs)
       if (reason === undefined) continue
       removal.isStopping = true
       service.expectRequested(Math.max(0, service.requested - 1))
@@ -350,7 +340,7 @@ export class ServiceReviewer {
       else if (service.deletion === undefined) {
         const { settledAtMs } = this.#state
         if (nowMs < settledAtMs) return settledAtMs
-        if (this.#autoscaler.postponesDeletion(service, nowMs)) continue
+        if (this.#parts.autoscaler.postponesDeletion(service, nowMs)) continue
         service.beginDeletion({ reason: verdict.reason, drainUntilMs: nowMs + COLLECT_DRAIN_MS, isRevocable: true })
         this.#state.touch(service)
       }
@@ -364,7 +354,7 @@ export class ServiceReviewer {
     const usage = { outstanding: service.usage().outstanding, lastUsedMs: service.lastModifiedMs }
     const verdict = decideIdle({ usage, idleTimeoutMins: idleTimeoutMinsOf(service), nowMs })
     if (verdict.kind === 'keep') return verdict.untilMs
-    this.#autoscaler.timeOutUse(service, nowMs)
+    this.#parts.autoscaler.timeOutUse(service, nowMs)
     return Number.POSITIVE_INFINITY
   }
 
@@ -377,7 +367,7 @@ export class ServiceReviewer {
     const isReleased = running.every(record => service.ledger.isReleased(record.instanceId))
     if (!isReleased && nowMs >= deletion.drainUntilMs - GOODBYE_MS) this.#state.sayGoodbye(service, deletion)
     if (!isReleased && nowMs < deletion.drainUntilMs) return false
-    const reason = this.#stays.permitDeletion(service, deletion, nowMs)
+    const reason = this.#parts.stays.permitDeletion(service, deletion, nowMs)
     if (reason === undefined) return true
     deletion.isStarted = true
     deletion.finalReason = reason

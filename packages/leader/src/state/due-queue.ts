@@ -32,8 +32,11 @@ export class DueQueue<K> {
 
   /** When the earliest key is due; `Infinity` when none is. */
   get nextAt(): number {
-    this.#dropOutdated()
-    return this.#heap.peek()?.at ?? Number.POSITIVE_INFINITY
+    for (let top = this.#heap.peek(); top !== undefined; top = this.#heap.peek()) {
+      if (this.#atByKey.get(top.key) === top.at) return top.at
+      this.#heap.pop() // The entry is outdated.
+    }
+    return Number.POSITIVE_INFINITY
   }
 
   /** Removes and returns the keys due at or before `now`. */
@@ -45,15 +48,6 @@ export class DueQueue<K> {
       due.push(key)
     }
     return due
-  }
-
-  #dropOutdated(): void {
-    for (
-      let top = this.#heap.peek();
-      top !== undefined && this.#atByKey.get(top.key) !== top.at;
-      top = this.#heap.peek()
-    )
-      this.#heap.pop()
   }
 
   #rebuild(): void {

@@ -44,11 +44,7 @@ export class PendingServices {
 
   /** Marks up to `count` postponed services as ready to be sent to the router, oldest first. */
   release(count: number): void {
-    let left = count
-    for (const serviceId of this.#postponed.keys()) {
-      if (left-- === 0) return
-      this.add(serviceId)
-    }
+    for (const serviceId of this.#postponed.keys().take(count)) this.add(serviceId)
   }
 
   remove(serviceId: ServiceId): void {

@@ -154,11 +154,7 @@ function outlineOf({ requested, loads, traffic, successions }: ManagedService): 
 
 /** Removes and returns the first `count` ids of the set. */
 function take(ids: Set<ServiceId>, count: number): readonly ServiceId[] {
-  const taken: ServiceId[] = []
-  for (const id of ids) {
-    if (taken.length >= count) break
-    ids.delete(id)
-    taken.push(id)
-  }
+  const taken = ids.values().take(Math.ceil(count)).toArray()
+  for (const id of taken) ids.delete(id)
   return taken
 }
