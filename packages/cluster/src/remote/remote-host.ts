@@ -185,66 +185,57 @@ export class RemoteHost implements FleetHost, Scheduler {
   }
 
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
-    const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition), count }
-    await this.#call('createHosted', request)
+    await this.#call('createHosted', { definitionJson: JSON.stringify(definition), count }, { fence })
   }
 
   async prefetch(definition: ServiceDefinition): Promise<void> {
-    const request = { order: this.#order(), definitionJson: JSON.stringify(definition) }
-    await this.#call('prefetchHosted', request, PREFETCH_MS_MAX)
+    await this.#call('prefetchHosted', { definitionJson: JSON.stringify(definition) }, { timeoutMs: PREFETCH_MS_MAX })
   }
 
   async scale(serviceId: ServiceId, to: number, fence: Fence): Promise<void> {
-    const request = { order: this.#order(fence), serviceId, to }
-    await this.#call('scaleHosted', request)
+    await this.#call('scaleHosted', { serviceId, to }, { fence })
   }
 
   async lower(serviceId: ServiceId, to: number, fence: Fence): Promise<boolean> {
-    const request = { order: this.#order(fence), serviceId, to }
-    const { isLowered } = await this.#call('lowerHosted', request)
+    const { isLowered } = await this.#call('lowerHosted', { serviceId, to }, { fence })
     return isLowered
   }
 
   async kill({ serviceId, instanceId, graceMs, reason }: KillRequest, fence: Fence): Promise<KillResult> {
-    const request = { order: this.#order(fence), serviceId, instanceId, graceMs: Math.ceil(graceMs), reason }
-    const { isKilled } = await this.#call('killHosted', request, graceMs + KILL_SLACK_MS)
+    const request = { serviceId, instanceId, graceMs: Math.ceil(graceMs), reason }
+    const { isKilled } = await this.#call('killHosted', request, { fence, timeoutMs: graceMs + KILL_SLACK_MS })
     return { kind: isKilled ? 'killed' : 'no-such-instance' }
   }
 
   async delete(serviceId: ServiceId, fence: Fence, reason = ''): Promise<void> {
-    const request = { order: this.#order(fence), serviceId, reason }
-    await this.#call('deleteHosted', request, DELETE_MS_MAX)
+    await this.#call('deleteHosted', { serviceId, reason }, { fence, timeoutMs: DELETE_MS_MAX })
   }
 
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
-    const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition) }
-    await this.#call('updateHosted', request)
+    await this.#call('updateHosted', { definitionJson: JSON.stringify(definition) }, { fence })
   }
 
   async setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
-    const request = { order: this.#order(fence), serviceId, instanceId, noteJson: JSON.stringify(note) }
-    const { isAccepted } = await this.#call('setHostedStandby', request)
+    const request = { serviceId, instanceId, noteJson: JSON.stringify(note) }
+    const { isAccepted } = await this.#call('setHostedStandby', request, { fence })
     return isAccepted
   }
 
   async takeUsage(): Promise<readonly ServiceUsage[]> {
-    return (await this.#call('takeHostedUsage', { order: this.#order() })).services
+    return (await this.#call('takeHostedUsage', {})).services
   }
 
   async logs({ serviceId, instanceId }: InstanceRef, path: string): Promise<readonly LogEntry[]> {
-    const request = { order: this.#order(), serviceId, instanceId, path }
-    const { entriesJson } = await this.#call('listHostedLogs', request)
+    const { entriesJson } = await this.#call('listHostedLogs', { serviceId, instanceId, path })
     return JSON.parse(entriesJson) as LogEntry[]
   }
 
   async readLog({ serviceId, instanceId }: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
-    const request = { order: this.#order(), serviceId, instanceId, path, ...range }
-    return await this.#call('readHostedLog', request)
+    return await this.#call('readHostedLog', { serviceId, instanceId, path, ...range })
   }
 
   async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
-    const request = { order: this.#order(), queryJson: JSON.stringify(query) }
-    const { answersJson } = await this.#call('readHostedOutput', request)
+    const { answersJson } = await this.#call('readHostedOutput', { queryJson: JSON.stringify(query) })
     return JSON.parse(answersJson) as OutputAnswer[]
   }
 
@@ -276,8 +267,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     this.#unsaidBusy.clear()
     this.#sayTimer = undefined
     try {
-      const request = { order: this.#order(), serviceIds, busy }
-      await this.#call('noteHostedUse', request)
+      await this.#call('noteHostedUse', { serviceIds, busy })
     } catch (error) {
       // The report did not reach the host. Forget these services, so that their next use is reported again.
       for (const id of serviceIds) this.#used.delete(id)
@@ -296,19 +286,17 @@ export class RemoteHost implements FleetHost, Scheduler {
     this.#used.clear()
   }
 
-  #order(fence?: Fence): { hostId: string; term: Term } {
-    return { hostId: this.hostId, term: fence?.term ?? this.#options.term }
-  }
-
+  /** Every call names the host, and the term of its fence or else of this leader. */
   async #call<Method extends UnaryMethod>(
     method: Method,
-    request: RequestOf<HostSchedulerServiceClient[Method]>,
-    timeoutMs = ORDER_MS_MAX,
+    fields: Omit<RequestOf<HostSchedulerServiceClient[Method]>, 'order'>,
+    { fence, timeoutMs = ORDER_MS_MAX }: { readonly fence?: Fence; readonly timeoutMs?: number } = {},
   ): Promise<ResponseOf<HostSchedulerServiceClient[Method]>> {
     const keeper = this.#keeper
     if (keeper === undefined) throw this.#unreachable()
+    const order = { hostId: this.hostId, term: fence?.term ?? this.#options.term }
     try {
-      return await callMethod(this.#clients.get(keeper), method, request, timeoutMs)
+      return await callMethod(this.#clients.get(keeper), method, { order, ...fields }, timeoutMs)
     } catch (error) {
       throw error instanceof WaiterError && error.code === 'WTR_CONTROL_UNREACHABLE' ? this.#unreachable(error) : error
     }
