@@ -45,6 +45,7 @@ export interface Newcomer {
 export interface MembersPlan {
   /** The file to write before any member starts. */
   readonly file: MembersFile
+  /** Nodes that need an id from the group. */
   readonly newcomers: readonly Newcomer[]
   /**
    * Nodes on this host that are no longer wanted as control nodes. They keep running until the Raft group has removed

@@ -389,15 +389,11 @@ export class RaftMember implements MemberNode {
     for (const { id, raft } of this.book.all) {
       if (id === this.#options.raft.id || raft === '' || this.#transportPeers.get(id) === raft) continue
       this.#transportPeers.set(id, raft)
-      this.#setTransportPeer(id, raft)
+      const address = parseAddress(raft)
+      if (address !== undefined) this.#transport.setPeer(id, address)
     }
     for (const listener of [...this.#memberListeners]) listener()
     this.#notifyLeaderListeners()
-  }
-
-  #setTransportPeer(id: NodeId, raft: string): void {
-    const address = parseAddress(raft)
-    if (address !== undefined) this.#transport.setPeer(id, address)
   }
 
   #notifyLeaderListeners(): void {

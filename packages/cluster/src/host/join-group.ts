@@ -32,9 +32,7 @@ interface MembershipCalls {
   close(): void
 }
 
-export type JoinOptions = JoinOptionsFor<readonly Newcomer[]>
-
-interface JoinOptionsFor<Nodes> {
+export interface JoinOptions<Nodes = readonly Newcomer[]> {
   /** Returns the addresses of control nodes in the order to try them. It is called before each attempt. */
   readonly seeds: () => readonly string[]
   readonly access: ClusterAccess
@@ -52,39 +50,9 @@ interface JoinOptionsFor<Nodes> {
  *   when no seed responds in time
  */
 export async function joinGroup(options: JoinOptions): Promise<JoinResponse> {
-  const calls = await options.access.connect()
-  try {
-    return await askUntilTaken(calls, options)
-  } finally {
-    calls.close()
-  }
-}
-
-/** Asks the group to remove nodes of this host, and retries until the request is recorded. */
-export async function leaveGroup(options: JoinOptionsFor<readonly string[]>): Promise<void> {
   const { seeds, access, nodes, log, patienceMs = PATIENCE_MS } = options
   const calls = await access.connect()
-  const giveUpAtMs = performance.now() + patienceMs
-  try {
-    for (;;) {
-      for (const seed of new Set(seeds())) {
-        try {
-          await calls.leave(seed, nodes)
-          return
-        } catch (error) {
-          log.info({ err: error, seed, nodes }, 'could not leave the cluster through this control node')
-          if (performance.now() > giveUpAtMs) throw error
-        }
-      }
-      await delay(RETRY_MS)
-    }
-  } finally {
-    calls.close()
-  }
-}
-
-async function askUntilTaken(calls: MembershipCalls, options: JoinOptions): Promise<JoinResponse> {
-  const { seeds, access, nodes, log, patienceMs = PATIENCE_MS } = options
+  using _connection = { [Symbol.dispose]: () => calls.close() }
   const { hostId, caller } = access
   const request: JoinRequest = {
     caller,
@@ -105,6 +73,26 @@ async function askUntilTaken(calls: MembershipCalls, options: JoinOptions): Prom
       }
     }
     if (performance.now() > giveUpAtMs) throw unreachable(failures)
+    await delay(RETRY_MS)
+  }
+}
+
+/** Asks the group to remove nodes of this host, and retries until the request is recorded. */
+export async function leaveGroup(options: JoinOptions<readonly string[]>): Promise<void> {
+  const { seeds, access, nodes, log, patienceMs = PATIENCE_MS } = options
+  const calls = await access.connect()
+  using _connection = { [Symbol.dispose]: () => calls.close() }
+  const giveUpAtMs = performance.now() + patienceMs
+  for (;;) {
+    for (const seed of new Set(seeds())) {
+      try {
+        await calls.leave(seed, nodes)
+        return
+      } catch (error) {
+        log.info({ err: error, seed, nodes }, 'could not leave the cluster through this control node')
+        if (performance.now() > giveUpAtMs) throw error
+      }
+    }
     await delay(RETRY_MS)
   }
 }

@@ -5,7 +5,7 @@ import { WaiterError } from '@waiter/base'
 import {
   createMembersFile,
   type MembersFile,
-  type Newcomer,
+  type MembersPlan,
   planMembers,
   type StoredMember,
   withMember,
@@ -25,12 +25,8 @@ export interface MembersPaths {
 }
 
 /** The members of this host, as stored in its data directory. */
-export interface Members {
+export interface Members extends Pick<MembersPlan, 'newcomers' | 'unwanted'> {
   readonly file: MembersFile
-  /** Nodes that need an id from the group. */
-  readonly newcomers: readonly Newcomer[]
-  /** Nodes that must leave the group. */
-  readonly unwanted: readonly string[]
   /** Returns the directory of a member's Raft log. */
   directoryOf(id: number): string
   /** Records the id that the group has assigned to a node. */

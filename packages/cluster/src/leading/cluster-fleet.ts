@@ -116,12 +116,7 @@ export class ClusterFleet {
 }
 
 function addressesByHost(members: readonly MemberPlace[]): Map<string, readonly string[]> {
-  const found = new Map<string, string[]>()
-  for (const { hostId, address } of members) {
-    if (hostId === '') continue
-    const list = found.get(hostId) ?? []
-    if (address !== '') list.push(address)
-    found.set(hostId, list)
-  }
-  return found
+  const byHost = Map.groupBy(members, ({ hostId }) => hostId)
+  byHost.delete('')
+  return new Map([...byHost].map(([hostId, places]) => [hostId, places.flatMap(({ address }) => address || [])]))
 }

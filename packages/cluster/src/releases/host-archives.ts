@@ -46,10 +46,8 @@ export class HostArchives implements HeldReleases {
   /** Makes sure that this host has an intact copy of the archive. Concurrent calls share one download. */
   copy({ id, bytes, source = '' }: Archive & { readonly source?: string }): Promise<void> {
     if (!isReleaseId(id)) return Promise.reject(releaseNotFound(id))
-    const download =
-      this.#downloads.get(id) ?? this.#download({ id, bytes }, source).finally(() => this.#downloads.delete(id))
-    this.#downloads.set(id, download)
-    return download
+    const download = () => this.#download({ id, bytes }, source).finally(() => this.#downloads.delete(id))
+    return this.#downloads.getOrInsertComputed(id, download)
   }
 
   /**
