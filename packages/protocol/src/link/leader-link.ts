@@ -3,13 +3,9 @@ import type { Timings } from '@waiter/scaling'
 import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type * as proto from '../generated/waiter/v1/coordinator.ts'
+import type { Fields } from '../rpc/fields.ts'
 import type { PeerChange } from './peer-change.ts'
 import type { RouteOrders, RouteRow } from './route-rows.ts'
-
-/** A generated message as read-only data. The message's definition explains its fields. */
-type Fields<Message> = {
-  readonly [Name in keyof Message]: Message[Name] extends (infer Item)[] ? readonly Item[] : Message[Name]
-}
 
 /** A token through which a service was reached, with the token version that was read. */
 export interface SourceToken {

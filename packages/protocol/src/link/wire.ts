@@ -84,11 +84,7 @@ const LOOKUPS_MAX = 1_000
 
 function renderOnce(value: object): string {
   if (++lookups % LOOKUPS_MAX === 0) rendered = new WeakMap()
-  const known = rendered.get(value)
-  if (known !== undefined) return known
-  const json = JSON.stringify(value)
-  rendered.set(value, json)
-  return json
+  return rendered.getOrInsertComputed(value, JSON.stringify)
 }
 
 /**

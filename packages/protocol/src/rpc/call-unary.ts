@@ -115,9 +115,4 @@ function statusOf(error: ServiceError): number {
 }
 
 /** Starts a unary call on the client that it is given. */
-export type ClientCall<Client, Response> = (
-  client: Client,
-  metadata: Metadata,
-  options: Partial<CallOptions>,
-  callback: (error: ServiceError | null, response: Response) => void,
-) => { cancel(): void }
+export type ClientCall<Client, Response> = (client: Client, ...rest: Parameters<Start<Response>>) => { cancel(): void }

@@ -1,49 +1,36 @@
-import { type Logger, type Term, WaiterError } from '@waiter/base'
+import { type Logger, WaiterError } from '@waiter/base'
 import type { ProposeOutcome } from '@waiter/store'
 import type {
   AnnounceRequest,
   AnnounceResponse,
-  ClusterMember,
   ClusterServiceServer,
-  HostState,
   JoinRequest,
   JoinResponse,
   LeaveRequest,
+  ListMembersResponse,
   MemberAddress,
   ProposeResponse,
-  RouterState,
   WatchLeaderResponse,
 } from '../generated/waiter/v1/cluster.ts'
 import { toServiceError } from './call-unary.ts'
 import type { ControlMeasures } from './control-measures.ts'
+import type { Fields } from './fields.ts'
 import { createUnaryAnswer } from './unary-answer.ts'
 
 /** The limit on open streams that watch for leader changes. Each router has two per control node. */
 const WATCHES_MAX = 2_000
 
 /** The current leader as a control node knows it. The strings are empty if it knows none. */
-export interface LeaderNews {
-  readonly term: Term
-  readonly leaderId: string
-  readonly address: string
+export interface LeaderNews extends Fields<Omit<WatchLeaderResponse, 'wallMs'>> {
   /** The addresses of all control nodes. A list with a higher version replaces one with a lower version. */
   readonly members: readonly MemberAddress[]
-  readonly membersVersion: number
 }
 
-/** The group of control nodes, as one of them sees it. */
-export interface MembersView {
-  readonly nodeId: string
-  readonly term: Term
-  readonly leaderId: string
-  readonly commitIndex: number
-  readonly appliedIndex: number
-  readonly members: readonly ClusterMember[]
-  /** The hosts that run instances. Empty unless this node is the leader. */
-  readonly hosts: readonly HostState[]
-  /** The attached routers. Empty unless this node is the leader. */
-  readonly routers: readonly RouterState[]
-}
+/**
+ * The group of control nodes, as one of them sees it. Only the leader lists the hosts that run instances and the
+ * attached routers.
+ */
+export type MembersView = Fields<ListMembersResponse>
 
 export type ControlReport = MembersView & ControlMeasures
 
@@ -112,17 +99,10 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
         reportJson: JSON.stringify({ ...(await node.members()), ...node.measure?.() }),
       })),
     transferLeader: (call, callback) =>
-      answer(callback, async () => {
-        await node.transferLeader(call.request.nodeId)
-        return {}
-      }),
+      answer(callback, () => node.transferLeader(call.request.nodeId).then(() => ({}))),
     join: (call, callback) => answer(callback, () => node.join(call.request)),
     announce: (call, callback) => answer(callback, () => node.announce(call.request)),
-    leave: (call, callback) =>
-      answer(callback, async () => {
-        await node.leave(call.request)
-        return {}
-      }),
+    leave: (call, callback) => answer(callback, () => node.leave(call.request).then(() => ({}))),
   }
 }
 

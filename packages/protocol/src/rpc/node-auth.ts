@@ -8,7 +8,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js'
-import { BoundedMap, type Clocks, SetClock, type WaiterError } from '@waiter/base'
+import { BoundedMap, type Clocks, MS_PER_SECOND, SetClock, type WaiterError } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import { CLOCK_SKEW_MS_MAX } from '../clocks/judge-clocks.ts'
 import { type ListWitnesses, NONCE_MARK, PlainNodes } from './plain-nodes.ts'
@@ -82,8 +82,7 @@ export function readSkewMs({ code, metadata }: ServiceError): number | undefined
 
 /** Describes a clock skew in an error. This is safe, because the caller has already proved that it has the secret. */
 function describeSkew(skewMs: number): string {
-  const MS_PER_S = 1_000
-  const seconds = Math.round(Math.abs(skewMs) / MS_PER_S)
+  const seconds = Math.round(Math.abs(skewMs) / MS_PER_SECOND)
   const direction = skewMs > 0 ? 'behind' : 'ahead of'
   return `clocks are more than 60 s apart: that of the calling host is ${seconds} s ${direction} the one here; set both by NTP`
 }

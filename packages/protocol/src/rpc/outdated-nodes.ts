@@ -57,13 +57,9 @@ async function askRelease(
   timeoutMs: number,
 ): Promise<readonly Required<RunningPeer>[]> {
   const client = clients.cluster(address)
-  try {
-    const view = await callMethod(client, 'listMembers', {}, timeoutMs)
-    const own = view.members.filter(({ nodeId }) => nodeId === view.nodeId)
-    return own.map(({ nodeId, release }) => ({ name: `the node ${nodeId}`, release }))
-  } finally {
-    client.close()
-  }
+  const view = await callMethod(client, 'listMembers', {}, timeoutMs).finally(() => client.close())
+  const own = view.members.filter(({ nodeId }) => nodeId === view.nodeId)
+  return own.map(({ nodeId, release }) => ({ name: `the node ${nodeId}`, release }))
 }
 
 /** Only the leader answers. Routers know this topic since 0.6.0. */
@@ -74,11 +70,7 @@ async function listOutdatedRouters(
 ): Promise<readonly RunningPeer[]> {
   const client = clients.coordinator(address)
   const question = { topic: 'knows-addresses', argumentJson: 'null', timeoutMs: ASK_ROUTERS_MS }
-  try {
-    const { answers } = await callMethod(client, 'askRouters', question, timeoutMs)
-    const outdated = answers.filter(({ answerJson }) => answerJson !== 'true')
-    return outdated.map(({ routerId }) => ({ name: `the router ${routerId}` }))
-  } finally {
-    client.close()
-  }
+  const { answers } = await callMethod(client, 'askRouters', question, timeoutMs).finally(() => client.close())
+  const outdated = answers.filter(({ answerJson }) => answerJson !== 'true')
+  return outdated.map(({ routerId }) => ({ name: `the router ${routerId}` }))
 }
