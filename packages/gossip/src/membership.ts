@@ -85,7 +85,8 @@ export class Membership {
     this.#suspicions.delete(claim.id)
     if (member.state === 'suspect') this.#startSuspicion(member, claim.from, nowMs)
     this.#context.queue.push(claim)
-    if (known?.state !== member.state) this.#tell(member, known)
+    const { id, state } = member
+    if (known?.state !== state) this.#context.emit({ kind: 'member', id, state, previous: known?.state })
   }
 
   /** M5: merges a peer's list of members. */
@@ -182,9 +183,5 @@ export class Membership {
     // of them, use the minimum timeout from the start.
     const confirmationsWanted = members - 2 < wanted ? 0 : wanted
     this.#suspicions.set(member.id, new Suspicion(nowMs, reporter, { ...bounds, confirmationsWanted }))
-  }
-
-  #tell({ id, state }: Member, known: Member | undefined): void {
-    this.#context.emit({ kind: 'member', id, state, previous: known?.state })
   }
 }

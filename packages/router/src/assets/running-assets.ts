@@ -101,11 +101,8 @@ export class RunningAssets {
 
   /** @param startsUntilMs undefined if the service runs, and the leader must not learn of the request */
   #ask(descriptor: Descriptor, exchange: Exchange, key: string, startsUntilMs: number | undefined) {
-    const asking =
-      this.#asking.get(key) ??
-      this.#askInTurn(descriptor, exchange, key, startsUntilMs).finally(() => this.#asking.delete(key))
-    this.#asking.set(key, asking)
-    return asking
+    const ask = () => this.#askInTurn(descriptor, exchange, key, startsUntilMs).finally(() => this.#asking.delete(key))
+    return this.#asking.getOrInsertComputed(key, ask)
   }
 
   async #askInTurn(descriptor: Descriptor, exchange: Exchange, key: string, startsUntilMs: number | undefined) {

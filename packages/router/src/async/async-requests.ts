@@ -1,5 +1,5 @@
 import { type Clock, type Logger, OwnerShares } from '@waiter/base'
-import { ASYNC_SLOT_MS_MAX, AsyncMonitor, type AsyncVerdict, type Slot, type StatusCheck } from '@waiter/slots'
+import { ASYNC_SLOT_MS_MAX, AsyncMonitor, type Slot, type StatusCheck } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { StatusQuestion } from './ask-status.ts'
 import { judgeLocation, type LocationBase } from './async-location.ts'
@@ -159,10 +159,7 @@ export class AsyncRequests {
     const check = await this.#options.askStatus(held.question)
     // A client's own status or result call may have completed the request while this router was polling the instance.
     if (this.#held.get(held.ticket.requestId) !== held) return
-    this.#follow(held, held.monitor.onCheck(check, this.#options.clock.nowMs()))
-  }
-
-  #follow(held: Held, verdict: AsyncVerdict): void {
+    const verdict = held.monitor.onCheck(check, this.#options.clock.nowMs())
     if (verdict.kind === 'check') this.#checkAt(held, verdict.atMs)
     else this.#end(held, verdict.status)
   }

@@ -29,21 +29,17 @@ export async function findLocalSockets<Connection extends Ports>(
   const routerPorts = new Set(connections.map(({ routerPort }) => routerPort))
   const sockets = { byConnection: new Map<Connection, string>(), all: new Set<string>() }
   for (const table of ['tcp', 'tcp6']) {
-    const file = await open(`/proc/net/${table}`).catch(() => undefined)
+    await using file = await open(`/proc/net/${table}`).catch(() => undefined)
     if (file === undefined) continue
     let rows = 0
-    try {
-      for await (const row of file.readLines({ autoClose: false })) {
-        if (++rows > TABLE_ROWS_MAX) break
-        const [, local = '', remote = '', inode = ''] = ESTABLISHED_ROW.exec(row) ?? []
-        const routerPort = Number.parseInt(remote, HEXADECIMAL)
-        if (!routerPorts.has(routerPort)) continue
-        sockets.all.add(inode)
-        for (const connection of byClientPort.get(Number.parseInt(local, HEXADECIMAL)) ?? [])
-          if (connection.routerPort === routerPort) sockets.byConnection.set(connection, inode)
-      }
-    } finally {
-      await file.close()
+    for await (const row of file.readLines({ autoClose: false })) {
+      if (++rows > TABLE_ROWS_MAX) break
+      const [, local = '', remote = '', inode = ''] = ESTABLISHED_ROW.exec(row) ?? []
+      const routerPort = Number.parseInt(remote, HEXADECIMAL)
+      if (!routerPorts.has(routerPort)) continue
+      sockets.all.add(inode)
+      for (const connection of byClientPort.get(Number.parseInt(local, HEXADECIMAL)) ?? [])
+        if (connection.routerPort === routerPort) sockets.byConnection.set(connection, inode)
     }
   }
   return sockets

@@ -22,12 +22,11 @@ export function createMeasureHandler(
   measure: () => AsyncIterable<Measures>,
 ): Pick<RouterServiceServer, 'measureInPieces'> {
   return {
-    measureInPieces: call => void serveStream(call, () => inPieces(measure())),
+    measureInPieces: call =>
+      void serveStream(call, async function* () {
+        for await (const piece of measure()) yield { families: [...piece] }
+      }),
   }
-}
-
-async function* inPieces(pieces: AsyncIterable<Measures>): AsyncGenerator<MeasureInPiecesResponse> {
-  for await (const piece of pieces) yield { families: [...piece] }
 }
 
 /** Collects metrics from the other workers of this node. */
@@ -55,17 +54,11 @@ export class Siblings {
 
   async measure(): Promise<SiblingMeasures> {
     const answers = await Promise.allSettled(this.#clients.map(askInPieces))
-    const pages: Measures[] = []
-    let silent = 0
-    for (const answer of answers) {
-      if (answer.status === 'fulfilled') {
-        pages.push(...answer.value)
-        continue
-      }
-      silent += 1
-      this.#log.info({ err: answer.reason }, 'could not collect metrics from another worker of this node')
-    }
-    return { pages, silent }
+    const failures = answers.filter(answer => answer.status === 'rejected')
+    for (const { reason } of failures)
+      this.#log.info({ err: reason }, 'could not collect metrics from another worker of this node')
+    const pages = answers.flatMap(answer => (answer.status === 'fulfilled' ? answer.value : []))
+    return { pages, silent: failures.length }
   }
 
   close(): void {
