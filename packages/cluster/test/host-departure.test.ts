@@ -110,3 +110,26 @@ t.test('a draining host polls the leader until it is empty or the drain is cance
   test.equal(changes, 2)
   departure.stop()
 })
+
+t.test('the late answer about a cancelled drain does not end the next drain', async test => {
+  const [asked, late] = [Promise.withResolvers<void>(), Promise.withResolvers<HostStates>()]
+  const ended = Promise.withResolvers<number>()
+  let questions = 0
+  const departure = new HostDeparture({
+    hostId: 'own',
+    ask: async () => {
+      asked.resolve()
+      return ++questions === 1 ? late.promise : own({ instances: 0 })
+    },
+    onChange: () => undefined,
+    onEnd: () => ended.resolve(questions),
+    log: silentLogger,
+  })
+  test.teardown(() => departure.stop())
+  departure.set(true)
+  await within(asked.promise, 'the first question')
+  departure.set(false)
+  departure.set(true)
+  late.resolve(own({ instances: 0 }))
+  test.equal(await within(ended.promise, 'the end'), 2, 'the second question ends it')
+})

@@ -50,11 +50,13 @@ export class HostDeparture {
 
   async #ask(): Promise<void> {
     const { hostId, ask, onEnd, log } = this.#options
+    const asking = this.#asking
     const answer = await ask().catch(error => {
       log.debug({ err: error }, 'cannot get the drain status of this host from the leader')
       return undefined
     })
-    if (this.#asking === undefined) return
+    // The answer says nothing about a drain that has begun since the question.
+    if (this.#asking !== asking) return
     const { end, ...watch } = judgeDeparture(this.#watch, answer, { hostId, nowMs: performance.now() })
     this.#watch = watch
     if (end === undefined) {
