@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -68,20 +68,16 @@ export class NamespaceProof {
 
   /** The pod is passed in a file, because a credential plugin may need stdin. */
   async #create(pod: object): Promise<void> {
-    const directory = await mkdtemp(join(tmpdir(), 'waiter-proof-'))
-    const file = join(directory, 'pod.json')
-    try {
-      await writeFile(file, JSON.stringify(pod))
-      for (let attempt = 1; ; attempt++) {
-        const { isOk, output } = await this.#kubectl('create', `--filename=${file}`, '--validate=false')
-        if (isOk) return
-        if (!output.includes('exceeded quota') || attempt === QUOTA.attemptsMax)
-          throw this.#refuse('kubectl could not create the pod that proves this.')
-        if (attempt === 1) this.#io.err("waiter: Waiting. The namespace's quota has no room for another pod.")
-        await pause(QUOTA.everyMs)
-      }
-    } finally {
-      await rm(directory, { recursive: true, force: true })
+    await using directory = await mkdtempDisposable(join(tmpdir(), 'waiter-proof-'))
+    const file = join(directory.path, 'pod.json')
+    await writeFile(file, JSON.stringify(pod))
+    for (let attempt = 1; ; attempt++) {
+      const { isOk, output } = await this.#kubectl('create', `--filename=${file}`, '--validate=false')
+      if (isOk) return
+      if (!output.includes('exceeded quota') || attempt === QUOTA.attemptsMax)
+        throw this.#refuse('kubectl could not create the pod that proves this.')
+      if (attempt === 1) this.#io.err("waiter: Waiting. The namespace's quota has no room for another pod.")
+      await pause(QUOTA.everyMs)
     }
   }
 

@@ -37,11 +37,7 @@ export class DiskGuard {
         if (cause instanceof DiskShortage) full.abort(cause)
       })
     // Use a real timer, because the processes that write do not follow the injected clock.
-    const timer = setInterval(check, CHECK_EVERY_MS)
-    try {
-      return await work(AbortSignal.any([signal, full.signal]))
-    } finally {
-      clearInterval(timer)
-    }
+    using _timer = setInterval(check, CHECK_EVERY_MS)
+    return await work(AbortSignal.any([signal, full.signal]))
   }
 }

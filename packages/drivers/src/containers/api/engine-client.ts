@@ -90,7 +90,7 @@ export class EngineClient {
     const headers = { connection: 'Upgrade', upgrade: 'tcp' }
     const { promise, resolve, reject } = Promise.withResolvers<Duplex>()
     const outgoing = request({ socketPath: this.socket, agent: false, method: call.method, path, headers })
-    const timer = setTimeout(() => outgoing.destroy(new Error('it did not answer')), TIMEOUT_MS)
+    using _timer = setTimeout(() => outgoing.destroy(new Error('it did not answer')), TIMEOUT_MS)
     outgoing.on('error', reject).once('response', async response => {
       const text = await readText(response).catch(() => '')
       reject(readEngineError(`POST ${call.path}`, response.statusCode ?? 0, text))
@@ -104,8 +104,6 @@ export class EngineClient {
       return await promise
     } catch (cause) {
       throw this.#explain(call, cause)
-    } finally {
-      clearTimeout(timer)
     }
   }
 

@@ -92,13 +92,9 @@ export class HttpClient {
 }
 
 export async function readAnswer(response: IncomingMessage, bytesMax: number = BODY_BYTES_MAX): Promise<HttpAnswer> {
-  const timer = setTimeout(() => response.destroy(tooSlow()), ANSWER_MS_MAX)
-  try {
-    const body = await readBody(response, bytesMax, () => new Error(`the answer is larger than ${bytesMax} bytes`))
-    return { status: response.statusCode ?? 0, text: body.toString() }
-  } finally {
-    clearTimeout(timer)
-  }
+  using _timer = setTimeout(() => response.destroy(tooSlow()), ANSWER_MS_MAX)
+  const body = await readBody(response, bytesMax, () => new Error(`the answer is larger than ${bytesMax} bytes`))
+  return { status: response.statusCode ?? 0, text: body.toString() }
 }
 
 /** Describes an unexpected response in one human-readable line. */

@@ -79,23 +79,19 @@ function detach(child: ChildProcess): void {
 
 function spawnWithFiles(wanted: ShellSpawn): ChildProcess {
   const { directory, identity } = wanted
-  const files: number[] = []
-  try {
-    for (const name of OUTPUT_NAMES) files.push(openOutput(directory, name, identity))
-    files.push(openSync(wanted.prelude, 'r'))
-    const bash = { program: wanted.shell, args: ['-c', wanted.command], environment: wanted.environment }
-    const place = { identity, directory: wanted.workingDirectory ?? directory, mount: wanted.mount }
-    const { program, args, environment, cwd, ...ids } = placeCommand(bash, place)
-    return spawn(program, args, {
-      cwd,
-      detached: true, // its own session and group: signals reach all of it, and it outlives Waiter
-      env: environment,
-      stdio: ['ignore', ...files, ...(wanted.gatedCgroup === null ? [] : ['pipe' as const])],
-      ...ids,
-    })
-  } finally {
-    for (const file of files) closeSync(file)
-  }
+  using opened = new DisposableStack()
+  const files = OUTPUT_NAMES.map(name => opened.adopt(openOutput(directory, name, identity), closeSync))
+  files.push(opened.adopt(openSync(wanted.prelude, 'r'), closeSync))
+  const bash = { program: wanted.shell, args: ['-c', wanted.command], environment: wanted.environment }
+  const place = { identity, directory: wanted.workingDirectory ?? directory, mount: wanted.mount }
+  const { program, args, environment, cwd, ...ids } = placeCommand(bash, place)
+  return spawn(program, args, {
+    cwd,
+    detached: true, // its own session and group: signals reach all of it, and it outlives Waiter
+    env: environment,
+    stdio: ['ignore', ...files, ...(wanted.gatedCgroup === null ? [] : ['pipe' as const])],
+    ...ids,
+  })
 }
 
 /**
@@ -112,9 +108,5 @@ function openOutput(directory: string, name: string, owner: UserIdentity | null)
 async function openGate(child: ChildProcess, pid: number, cgroup: string): Promise<void> {
   const gate = child.stdio[4]
   gate?.on('error', () => undefined) // the shell has ended
-  try {
-    await moveToCgroup(cgroup, pid)
-  } finally {
-    gate?.destroy()
-  }
+  await moveToCgroup(cgroup, pid).finally(() => gate?.destroy())
 }

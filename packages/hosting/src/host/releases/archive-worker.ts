@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { addAbortListener, once } from 'node:events'
 import { open } from 'node:fs/promises'
 import { devNull } from 'node:os'
 import { text } from 'node:stream/consumers'
@@ -38,11 +38,8 @@ export async function runArchiveJob(job: ArchiveJob): Promise<Extract<ArchiveOut
     stdio: ['ignore', 'pipe', 'ignore', archive.fd, earlier.fd],
   })
   if (child.pid === undefined) throw (await once(child, 'error'))[0]
-  const kill = (): void => void child.kill('SIGKILL')
-  signal.addEventListener('abort', kill)
-  const [output] = await Promise.all([text(child.stdout!), once(child, 'exit')]).finally(() =>
-    signal.removeEventListener('abort', kill),
-  )
+  using _listener = addAbortListener(signal, () => child.kill('SIGKILL'))
+  const [output] = await Promise.all([text(child.stdout!), once(child, 'exit')])
   signal.throwIfAborted()
   const outcome = parseJson(output) as ArchiveOutcome | undefined
   if (outcome === undefined) throw new Error(`the process ended with ${child.signalCode ?? `code ${child.exitCode}`}`)

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { addAbortListener, once } from 'node:events'
 import type { Readable, Writable } from 'node:stream'
 import { MIB, silentLogger } from '@waiter/base'
 import { systemClock as clock } from '@waiter/base/node'
@@ -99,22 +99,16 @@ async function supervise(run: Command, started: Started): Promise<Outcome> {
   const gate = child.stdio[3] as Writable
   for (const stream of [gate, child.stdin!]) stream.on('error', () => undefined) // The exit of the shell reports it.
   child.once('exit', (code, signalName) => end({ kind: 'exited', code, signal: signalName }))
-  const onAbort = (): void => end({ kind: 'aborted' })
-  signal.addEventListener('abort', onAbort)
-  try {
-    run.onSpawn({ pid: tree.pid!, stdin: child.stdin!, outputs: [child.stdout, child.stderr] })
-    // Outside its cgroup, the command is held to its limit by the measurement below.
-    if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!).catch(() => undefined)
-    for (const path of cgroup?.version === 1 ? run.shares : [])
-      await moveToCgroup(path, tree.pid!).catch(() => undefined)
-    gate.write('\n')
-    while (outcome === undefined) {
-      await waitAtMost(clock, MEMORY_CHECK_MS, ended.promise)
-      const usedBytes = await memory.findOveruse(() => members.of(tree), limitBytes, clock.nowMs())
-      if (usedBytes !== null) return { kind: 'memory-limit' }
-    }
-    return memory.findKill(limitBytes) === null ? outcome : { kind: 'memory-limit' }
-  } finally {
-    signal.removeEventListener('abort', onAbort)
+  using _listener = addAbortListener(signal, () => end({ kind: 'aborted' }))
+  run.onSpawn({ pid: tree.pid!, stdin: child.stdin!, outputs: [child.stdout, child.stderr] })
+  // Outside its cgroup, the command is held to its limit by the measurement below.
+  if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!).catch(() => undefined)
+  for (const path of cgroup?.version === 1 ? run.shares : []) await moveToCgroup(path, tree.pid!).catch(() => undefined)
+  gate.write('\n')
+  while (outcome === undefined) {
+    await waitAtMost(clock, MEMORY_CHECK_MS, ended.promise)
+    const usedBytes = await memory.findOveruse(() => members.of(tree), limitBytes, clock.nowMs())
+    if (usedBytes !== null) return { kind: 'memory-limit' }
   }
+  return memory.findKill(limitBytes) === null ? outcome : { kind: 'memory-limit' }
 }
