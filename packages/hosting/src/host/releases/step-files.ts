@@ -27,25 +27,17 @@ export class StepFiles {
   async keep({ id }: TaskRef, code: TaskCode): Promise<KeptFiles> {
     const packing = this.#packings.get(id) ?? this.#pack(code)
     this.#packings.setNewest(id, packing)
-    let kept: KeptFiles = { kind: 'packing' }
-    let failure: WaiterError | undefined
-    const settled = packing.then(
-      release => {
-        kept = release === undefined ? { kind: 'unchanged' } : { kind: 'kept', release }
-      },
-      cause => {
-        failure = this.#describe(cause)
-      },
+    const kept = packing.then(
+      (release): KeptFiles => (release === undefined ? { kind: 'unchanged' } : { kind: 'kept', release }),
     )
-    await waitAtMost(this.#host.clock, CALL_MS, settled)
-    if (failure === undefined) return kept
-    this.#packings.delete(id)
-    throw failure
-  }
-
-  #describe(cause: unknown): WaiterError {
-    const { signal } = this.#host
-    return describeHostTrouble(this.#host, 'store them', signal.aborted ? signal.reason : cause)
+    const late = waitAtMost(this.#host.clock, CALL_MS, kept).then((): KeptFiles => ({ kind: 'packing' }))
+    try {
+      return await Promise.race([kept, late])
+    } catch (cause) {
+      const { signal } = this.#host
+      this.#packings.delete(id)
+      throw describeHostTrouble(this.#host, 'store them', signal.aborted ? signal.reason : cause)
+    }
   }
 
   async #pack(code: TaskCode): Promise<ReleaseId | undefined> {

@@ -161,10 +161,8 @@ export class UnpackStep implements StartStep {
     if (record === undefined) throw releaseNotFound(id)
     const { architecture, directories } = this.#host
     const name = nameReleaseDirectory(tenant, id, record.build)
-    const misfit = explainMisfit(id, record.build, {
-      architecture,
-      path: directories.folders.choose(name, record.build?.path),
-    })
+    const path = directories.folders.choose(name, record.build?.path)
+    const misfit = explainMisfit(id, record.build, { architecture, path })
     if (misfit !== undefined) throw new WaiterError(misfit, { code: 'WTR_UNFIT_HOST', status: 503 })
     return name
   }
@@ -172,10 +170,6 @@ export class UnpackStep implements StartStep {
 
 /** Reads a release's record before a host accepts a service. Returns undefined also if the store is slow or fails. */
 export async function peekRecord(host: ReleaseHost, id: ReleaseId): Promise<ReleaseRecord | undefined> {
-  let record: ReleaseRecord | undefined
-  const lookUp = async (): Promise<void> => {
-    record = await host.findRecord(id).catch(() => undefined)
-  }
-  await waitAtMost(host.clock, CHECK_MS_MAX, lookUp())
-  return record
+  const finding = host.findRecord(id).catch(() => undefined)
+  return await Promise.race([finding, waitAtMost(host.clock, CHECK_MS_MAX, finding).then(() => undefined)])
 }
