@@ -61,11 +61,8 @@ export async function leaveCluster(
   const giveUpAtMs = performance.now() + timeout * 1_000
   for (;;) {
     // Tolerate a failed poll, because the router may belong to the leaving node and exit with it.
-    const members = await api.readMembers().then(
-      view => listOf(view, 'members'),
-      () => undefined,
-    )
-    if (members !== undefined && !members.some(member => textOf(member, 'node') === node)) break
+    const view = await api.readMembers().catch(() => undefined)
+    if (view !== undefined && !listOf(view, 'members').some(member => textOf(member, 'node') === node)) break
     if (performance.now() > giveUpAtMs)
       throw cliError(
         'notDone',

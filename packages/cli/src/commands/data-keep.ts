@@ -5,7 +5,7 @@ import { type JsonObject, withoutSystemKeys } from '@waiter/documents'
 import { readVolumePlace } from '@waiter/services'
 import { findWishForInstances, liesIn, warnOfSharedFiles } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
-import { AUTO_KEEP, AUTOMATIC, withOwnersKeys } from '../deploy/keys/kept-paths.ts'
+import { AUTO_KEEP, AUTOMATIC, keepOf, withOwnersKeys } from '../deploy/keys/kept-paths.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { chooseTarget } from '../lookup/find.ts'
@@ -27,12 +27,8 @@ export async function keepPaths(
   given: readonly string[],
   options: KeepOptions,
 ): Promise<number> {
-  if (options.from?.join() === 'release')
-    return await takeReleaseFiles(
-      context,
-      token,
-      given.map(path => path.replace(/^\.\//, '')),
-    )
+  const named = given.map(path => path.replace(/^\.\//, ''))
+  if (options.from?.join() === 'release') return await takeReleaseFiles(context, token, named)
   const { api, paths, code } = await addKeptPaths(context, token, given, options)
   if (options.from !== undefined && code === EXIT.ok)
     await requireTaken(api, token, paths, options.from, progressOf(context.io, token))
@@ -50,7 +46,7 @@ export async function addKeptPaths(
   const { api, stored } = await chooseTarget(context, token)
   if (stored === undefined) throw cliError('notFound', printable(`there is no token ${token}`))
   const before = withoutSystemKeys(stored.body as JsonObject)
-  const kept = Array.isArray(before['keep']) ? before['keep'].map(String) : []
+  const kept = keepOf(before) ?? []
   const named = given.map(path => path.replace(/^\.\//, ''))
   const added = named.filter(path => !kept.some(one => liesIn(path, one)))
   if (kept.length + added.length === 0)

@@ -87,15 +87,8 @@ function renderList(token: string, entries: readonly AsideRow[]): string {
     const names =
       examples.slice(0, EXAMPLES_MAX).join(', ') + (files > EXAMPLES_MAX ? ` and ${files - EXAMPLES_MAX} more` : '')
     const written = entry['written-at'].replace(/\.\d+/, '')
-    return [
-      id,
-      written,
-      version ?? release?.slice(0, 19) ?? '',
-      node,
-      states[state],
-      formatBytes(bytes),
-      printable(names),
-    ]
+    const code = version ?? release?.slice(0, 19) ?? ''
+    return [id, written, code, node, states[state], formatBytes(bytes), printable(names)]
   })
   const table = renderTable(['Id', 'Written', 'Version', 'Node', 'Kept', 'Size', 'Files'], rows)
   const notes = [

@@ -47,11 +47,8 @@ export async function killServices(
     else io.err(`waiter: ${serviceId} is being killed, but not every router knew of it in time`)
     return { 'service-id': serviceId, cluster: api.cluster.name, 'routers-agree': isAgreed }
   })
-  return {
-    running: running.length,
-    results,
-    isDone: results.filter(one => one['routers-agree']).length === chosen.length,
-  }
+  const isDone = results.filter(one => one['routers-agree']).length === chosen.length
+  return { running: running.length, results, isDone }
 }
 
 function lastRequest({ service }: FoundService): string {

@@ -105,28 +105,25 @@ const SPARE_COLUMNS = [
 
 function renderServices(services: readonly Json[], token: string, api: WaiterApi, { columns }: Io): string {
   const now = Date.now()
-  return renderTable(
-    SERVICE_COLUMNS,
-    services.map(service => {
-      const description = objectOf(service, 'service-description')
-      const effective = objectOf(service, 'effective-parameters')
-      const current = service['current-for-tokens']
-      return [
-        textOf(service, 'service-id'),
-        api.cluster.name,
-        textOf(description, 'run-as-user'),
-        String(countInstances(service)),
-        String(numberOf(effective, 'cpus')),
-        `${Math.round(numberOf(effective, 'mem'))} MiB`,
-        textOf(description, 'version'),
-        textOf(service, 'status'),
-        renderAge(textOf(service, 'last-request-time'), now),
-        Array.isArray(current) && current.includes(token) ? 'Current' : 'Not Current',
-        textOf(service, 'scaling-state'),
-      ]
-    }),
-    { columns, spare: SPARE_COLUMNS },
-  )
+  const rows = services.map(service => {
+    const description = objectOf(service, 'service-description')
+    const effective = objectOf(service, 'effective-parameters')
+    const current = service['current-for-tokens']
+    return [
+      textOf(service, 'service-id'),
+      api.cluster.name,
+      textOf(description, 'run-as-user'),
+      String(countInstances(service)),
+      String(numberOf(effective, 'cpus')),
+      `${Math.round(numberOf(effective, 'mem'))} MiB`,
+      textOf(description, 'version'),
+      textOf(service, 'status'),
+      renderAge(textOf(service, 'last-request-time'), now),
+      Array.isArray(current) && current.includes(token) ? 'Current' : 'Not Current',
+      textOf(service, 'scaling-state'),
+    ]
+  })
+  return renderTable(SERVICE_COLUMNS, rows, { columns, spare: SPARE_COLUMNS })
 }
 
 function countInstances(service: Json): number {

@@ -7,7 +7,7 @@ import { type CommandContext, onlyCluster } from '../context.ts'
 import { readDocument } from '../documents/read-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { readMany } from '../http/read-many.ts'
-import { isJson, type Json, objectOf, textOf } from '../http/waiter-api.ts'
+import { type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { type AsMeOptions, describeOwnersService } from '../lookup/owners-service.ts'
 import { renderData } from '../output/format.ts'
 import { saveFile } from '../output/save-file.ts'
@@ -82,16 +82,13 @@ export async function cleanupTokens(context: CommandContext, options: CleanupOpt
   if (Number.isNaN(beforeMs)) throw cliError('usage', `--before takes a time such as 2026-01-31T00:00:00Z`)
   const entries = await api.listTokens({ include: ['deleted', 'metadata'] })
   const old = entries.filter(entry => entry['deleted'] === true && timeOf(entry) < beforeMs)
-  return await forEach(
-    context,
-    old.map(entry => textOf(entry, 'token')),
-    async name => {
-      const now = await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true })
-      if (now === undefined || now.body['deleted'] !== true) return 'kept'
-      if (options.dryRun !== true) await api.deleteToken(name, now.etag, { isHard: true })
-      return 'forgotten'
-    },
-  )
+  const names = old.map(entry => textOf(entry, 'token'))
+  return await forEach(context, names, async name => {
+    const now = await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true })
+    if (now === undefined || now.body['deleted'] !== true) return 'kept'
+    if (options.dryRun !== true) await api.deleteToken(name, now.etag, { isHard: true })
+    return 'forgotten'
+  })
 }
 
 export interface SanitizeOptions {
@@ -121,25 +118,20 @@ export interface PingTokenOptions extends AsMeOptions {
 
 /** `waiter token-syncer ping-token TOKEN`: checks that the token's service responds through each cluster. */
 export async function pingToken(context: CommandContext, token: string, options: PingTokenOptions): Promise<number> {
-  const outcomes = await Promise.allSettled(
-    context.apis.map(async api => {
-      const answer = await api.ping(token, options.queueTimeout, options)
-      const owner = textOf(answer, 'started-for')
-      if (owner !== '') context.io.err(`waiter: ${describeOwnersService(token, owner)}`)
-      return objectOf(answer, 'ping-response')
-    }),
-  )
-  let isWell = true
-  for (const [index, outcome] of outcomes.entries()) {
-    const { url } = context.apis[index]!.cluster
-    const response = outcome.status === 'fulfilled' && isJson(outcome.value) ? outcome.value : {}
+  const { io, apis } = context
+  const findProblem = async (api: WaiterApi): Promise<string | undefined> => {
+    const answer = await api.ping(token, options.queueTimeout, options)
+    const owner = textOf(answer, 'started-for')
+    if (owner !== '') io.err(`waiter: ${describeOwnersService(token, owner)}`)
+    const response = objectOf(answer, 'ping-response')
     const status = Number(response['status'])
-    const isGood = textOf(response, 'result') === 'received-response' && status >= 200 && status < 300
-    isWell &&= isGood
-    const problem = outcome.status === 'rejected' ? (outcome.reason as Error).message : textOf(response, 'result')
-    context.io.out(printable(`${url}: ${isGood ? 'successful' : `failed: ${problem}`}`))
+    const result = textOf(response, 'result')
+    return result === 'received-response' && status >= 200 && status < 300 ? undefined : result
   }
-  return isWell ? EXIT.ok : EXIT.failed
+  const problems = await Promise.all(apis.map(api => findProblem(api).catch((error: Error) => error.message)))
+  for (const [index, problem] of problems.entries())
+    io.out(printable(`${apis[index]!.cluster.url}: ${problem === undefined ? 'successful' : `failed: ${problem}`}`))
+  return problems.every(problem => problem === undefined) ? EXIT.ok : EXIT.failed
 }
 
 /** Processes tokens in turn. If one fails, the others are still processed. */

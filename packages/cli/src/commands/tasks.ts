@@ -15,16 +15,8 @@ export async function listTasks(context: CommandContext, options: FormatOptions)
   const rows = answers.flatMap(({ api, value }) =>
     value.tasks.map(one => {
       const since = renderTime(one.since, Date.now())
-      return [
-        api.cluster.name,
-        one.id,
-        one.kind,
-        one.state,
-        one.token,
-        one['started-by'] ?? one['run-as-user'],
-        since,
-        one.host,
-      ]
+      const user = one['started-by'] ?? one['run-as-user']
+      return [api.cluster.name, one.id, one.kind, one.state, one.token, user, since, one.host]
     }),
   )
   if (format !== 'text') await printAnswers(io, answers, format)

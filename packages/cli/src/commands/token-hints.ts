@@ -24,10 +24,8 @@ export async function findMissingParameters(api: WaiterApi, body: JsonObject): P
   const missing = findMissing(body, createServicesConfig())
   if (missing.length === 0) return missing
   // The server may have defaults for the missing parameters. Failing to read them must not fail the command.
-  return await readDefaults(api).then(
-    defaults => findMissing(body, defaults),
-    () => [],
-  )
+  const defaults = await readDefaults(api).catch(() => undefined)
+  return defaults === undefined ? [] : findMissing(body, defaults)
 }
 
 export function renderMissing(token: string, missing: readonly string[]): string {

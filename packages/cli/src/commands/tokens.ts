@@ -24,12 +24,8 @@ export async function listTokens(context: CommandContext, options: TokensOptions
   } else {
     const rows = answers.flatMap(({ api, value }) => value.map(token => ({ cluster: api.cluster.name, token })))
     rows.sort((a, b) => compare(a, b, ({ token }) => textOf(token, 'token')) || compare(a, b, row => row.cluster))
-    context.io.out(
-      renderTable(['Cluster', 'Owner', 'Token', 'Maintenance', 'Updated'], rows.map(toRow), {
-        columns: context.io.columns,
-        spare: ['Cluster', 'Updated', 'Maintenance'],
-      }),
-    )
+    const fit = { columns: context.io.columns, spare: ['Cluster', 'Updated', 'Maintenance'] }
+    context.io.out(renderTable(['Cluster', 'Owner', 'Token', 'Maintenance', 'Updated'], rows.map(toRow), fit))
   }
   return count === 0 ? EXIT.failed : EXIT.ok
 }

@@ -43,13 +43,8 @@ export function readServerRules(settings: Json): ServerRules {
     hasSharedNamespaces: [...platforms.values()].includes('kubernetes'),
   })
   const authenticator = textOf(objectOf(settings, 'authenticator-config'), 'kind')
-  return {
-    isOriginal: Object.hasOwn(settings, 'zookeeper'),
-    config,
-    platforms,
-    authenticator,
-    scalingPolicy: String(policy),
-  }
+  const isOriginal = Object.hasOwn(settings, 'zookeeper')
+  return { isOriginal, config, platforms, authenticator, scalingPolicy: String(policy) }
 }
 
 function asList(value: unknown): readonly unknown[] {

@@ -18,10 +18,8 @@ export async function complete(program: Command, io: Io): Promise<void> {
   const words = splitLine(io.environment['WAITER_LINE'] ?? '', io)
   const { known, source, token, prefix = '', globals } = findChoices(program, words)
   const names = source === undefined || source === 'files' ? [] : await listNames(io, { source, token }, globals)
-  const lines = [
-    ...known,
-    ...[...new Set(names)].filter(name => NAME.test(name)).map(word => ({ word, description: '' })),
-  ]
+  const found = [...new Set(names)].filter(name => NAME.test(name)).map(word => ({ word, description: '' }))
+  const lines = [...known, ...found]
     .filter(({ word }) => (prefix + word).startsWith(words.at(-1) ?? ''))
     .map(({ word, description }) => `${prefix}${word}\t${description}`)
   io.out([source === 'files' ? 'files' : 'words', ...lines].join('\n'))

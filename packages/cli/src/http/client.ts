@@ -62,16 +62,12 @@ export function createClient(options: ClientOptions): WaiterClient {
   }
 }
 
-async function sendWithRetries({ cluster, http, trace }: ClientOptions, request: ApiRequest): Promise<ApiAnswer> {
+async function sendWithRetries(options: ClientOptions, request: ApiRequest): Promise<ApiAnswer> {
+  const { cluster, http } = options
   for (let attempt = 0; ; attempt++) {
     const isLast = attempt >= http.retries
     // A new connection may reach another router.
-    const outcome = await attemptOnce(
-      cluster,
-      http,
-      attempt === 0 ? request : { ...request, isOneOfMany: false },
-      trace,
-    )
+    const outcome = await attemptOnce(options, attempt === 0 ? request : { ...request, isOneOfMany: false })
     // Do not retry a call with its own long timeout, because it has already waited when it fails.
     const isRepeatable = request.method === 'GET' && request.readTimeoutMs === undefined
     if (outcome.kind === 'answer') {
@@ -89,12 +85,7 @@ type Outcome =
   | { readonly kind: 'answer'; readonly answer: ApiAnswer }
   | { readonly kind: 'failed'; readonly error: Error; readonly wasSent: boolean }
 
-async function attemptOnce(
-  cluster: Cluster,
-  http: HttpSettings,
-  request: ApiRequest,
-  trace: (line: string) => void,
-): Promise<Outcome> {
+async function attemptOnce({ cluster, http, trace }: ClientOptions, request: ApiRequest): Promise<Outcome> {
   const cid = `waiter-${VERSION}-${randomUUID()}`
   const startedMs = performance.now()
   const outcome = await exchange(cluster, http, request, cid)
@@ -181,11 +172,8 @@ async function readAnswer(incoming: IncomingMessage, download: ApiRequest['downl
   if (download !== undefined && incoming.statusCode === OK) {
     for await (const chunk of incoming as AsyncIterable<Buffer>) await download(chunk)
   } else {
-    body = await readBody(
-      incoming,
-      BODY_BYTES_MAX,
-      () => new Error(`the answer is larger than ${BODY_BYTES_MAX} bytes`),
-    )
+    const tooLarge = (): Error => new Error(`the answer is larger than ${BODY_BYTES_MAX} bytes`)
+    body = await readBody(incoming, BODY_BYTES_MAX, tooLarge)
   }
   const { headers, statusCode = 0 } = incoming
   return {

@@ -160,8 +160,7 @@ export class WaiterApi {
     const orphan = how.isOrphan === true ? 'true' : undefined
     const breakLinks = how.breaksLinks === true ? 'true' : undefined
     const path = `/token?${query({ token, 'hard-delete': hardDelete, orphan, 'break-links': breakLinks })}`
-    const request: ApiRequest = { method: 'DELETE', path, headers: { 'if-match': etag } }
-    return warningsOf(this.#json(request, await this.#expect(request)))
+    return warningsOf(await this.#object({ method: 'DELETE', path, headers: { 'if-match': etag } }))
   }
 
   /** Returns the token that a promotion writes, and names the settings in it that are newer than the trial. */
@@ -186,10 +185,8 @@ export class WaiterApi {
 
   /** Reads the leader's request counts for a token, per interval. */
   async readDemand(token: string, sinceSeconds: number): Promise<Json> {
-    return await this.#object({
-      method: 'GET',
-      path: `/token-demand?${query({ token, 'since-secs': `${sinceSeconds}` })}`,
-    })
+    const path = `/token-demand?${query({ token, 'since-secs': `${sinceSeconds}` })}`
+    return await this.#object({ method: 'GET', path })
   }
 
   async readService(serviceId: string): Promise<Json | undefined> {

@@ -15,10 +15,8 @@ export const HEADINGS = [
 ]
 
 export function renderText(comparison: Comparison): string {
-  const table = renderTable(
-    HEADINGS.map(heading => heading.toUpperCase()),
-    comparison.outcomes.map(cellsOf),
-  )
+  const headings = HEADINGS.map(heading => heading.toUpperCase())
+  const table = renderTable(headings, comparison.outcomes.map(cellsOf))
   const title = `${comparison.source.name}: ${describeInput(comparison)}`
   return [printableLine(title), '', table, '', ...notesOf(comparison).map(printableLine)].join('\n')
 }

@@ -4,19 +4,15 @@ import type { ShownRow } from './status-api.ts'
 
 /** Describes whom a token calls and who calls it, with a label for each line. */
 export function describeCallsOf({ name, calls = [] }: ShownRow): readonly (readonly [label: string, text: string])[] {
+  const describeCaller = (call: Call): string =>
+    describe(call.caller, call['caller-versions'], call.tag ? `to ${call.tag}` : '', call)
   return [
     ...calls
       .filter(({ caller }) => caller === name)
       .map(call => ['Calls', describe(call.callee, call['callee-versions'], call.tag ?? '', call)] as const),
     ...calls
       .filter(({ caller, callee }) => callee === name && caller !== name)
-      .map(
-        call =>
-          [
-            'Called by',
-            describe(call.caller, call['caller-versions'], call.tag ? `to ${call.tag}` : '', call),
-          ] as const,
-      ),
+      .map(call => ['Called by', describeCaller(call)] as const),
   ]
 }
 

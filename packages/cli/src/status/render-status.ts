@@ -85,12 +85,7 @@ function stateOf(row: ShownRow, { columns }: Screen): ShownState {
 
 function cellsOf(row: ShownRow, versionWidth: number, screen: Screen): readonly string[] {
   const { nowMs } = screen
-  const {
-    'serving-version': serving,
-    'wanted-version': wanted,
-    'median-latency-ms': medianMs,
-    'last-request': last,
-  } = row
+  const { 'serving-version': serving, 'wanted-version': wanted, 'last-request': last } = row
   const versions = serving === null || serving === wanted ? [wanted] : [serving, wanted]
   const cells = [
     stateOf(row, screen),
@@ -98,7 +93,7 @@ function cellsOf(row: ShownRow, versionWidth: number, screen: Screen): readonly 
     `${row.instances}/${row['wanted-instances']}`,
     String(row['running-requests']),
     String(row['waiting-requests']),
-    renderCell(medianMs),
+    renderCell(row['median-latency-ms']),
     String(row.errors ?? '-'),
     // The router's clock may be ahead of this machine's, so treat a request time in the future as an age of zero.
     last === null ? '-' : renderAge(last, Math.max(nowMs, Date.parse(last))).replaceAll(/ ago| /g, ''),

@@ -144,12 +144,9 @@ export async function waitForReplacement(io: Io, replacement: Replacement, optio
   let idlePolls = 0
   let drainPolls = 0
   let knownFailures: ReadonlySet<unknown> | undefined
-  for await (const { status, instances, events } of poll(
-    () => ask(api, 'GET /explain', { name: token }),
-    tell,
-    options,
-    ({ deployment }) => isJobAwaited(deployment, options),
-  )) {
+  const explain = () => ask(api, 'GET /explain', { name: token })
+  const explanations = poll(explain, tell, options, ({ deployment }) => isJobAwaited(deployment, options))
+  for await (const { status, instances, events } of explanations) {
     const old = instances.filter(instance => oldIds.includes(instance['instance-id']))
     const left = old.length
     idlePolls = status.state === 'idle' ? idlePolls + 1 : 0

@@ -31,13 +31,8 @@ export async function packArchive(options: Omit<PackOptions, 'limits'>): Promise
   const file = await open(path, 'wx+', 0o600).catch(refuseTemporaryFile)
   try {
     await unlink(path)
-    const output = new Writable({
-      write: (piece, _, done) =>
-        void file
-          .writeFile(piece)
-          .catch(refuseTemporaryFile)
-          .then(() => done(), done),
-    })
+    const append = (piece: Buffer): Promise<void> => file.writeFile(piece).catch(refuseTemporaryFile)
+    const output = new Writable({ write: (piece, _, done) => void append(piece).then(() => done(), done) })
     const facts = await packFiles({ ...options, limits: UPLOAD_LIMITS }, output)
     return { ...facts, read: () => readPieces(file), close: () => file.close() }
   } catch (error) {

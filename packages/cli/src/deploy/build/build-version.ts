@@ -35,14 +35,8 @@ async function pullImage({ api, token, image: given, draft, tell, report }: Depl
   const { hash, tag = 'latest' } = parseImageName(given)
   // Without a policy, a node of Kubernetes asks the registry again only for the tag `latest`.
   const mayBeStale = runsAsPods && hash === undefined && tag !== 'latest'
-  return {
-    version: nameImageVersion(parseImageName(image), new Date()),
-    reference: image,
-    port,
-    volumes,
-    runsAsPods,
-    mayBeStale,
-  }
+  const version = nameImageVersion(parseImageName(image), new Date())
+  return { version, reference: image, port, volumes, runsAsPods, mayBeStale }
 }
 
 interface PlannedBuild {

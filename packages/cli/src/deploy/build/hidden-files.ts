@@ -16,14 +16,8 @@ const PLACEHOLDERS = ['.gitignore', '.gitkeep', '.keep']
  * Names the files that are new or changed since the last upload, and that the application will not see because the
  * owner keeps their path. A cluster that cannot tell does not hold the deployment up.
  */
-export async function nameHiddenFiles({
-  api,
-  token,
-  tell,
-  stored,
-  project,
-  draft,
-}: FolderDeployment): Promise<readonly string[]> {
+export async function nameHiddenFiles(deployment: FolderDeployment): Promise<readonly string[]> {
+  const { api, token, tell, stored, project, draft } = deployment
   const isKept = (path: string): boolean =>
     !listAutomaticPaths(draft).some(kept => liesIn(path, kept)) &&
     [stored, draft].every(body => keepOf(body)?.some(kept => kept !== KEPT_HOME && liesIn(path, kept)))

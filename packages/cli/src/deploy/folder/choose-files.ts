@@ -120,11 +120,8 @@ class Walk {
       for (const path of listTracked(directory, this.#computer)) this.#track(joinArchivePaths(parent, path))
     if (this.#docker !== undefined) return inherited.with(parent, { waiter })
     const exclude = isInner ? readExcludes(directory, this.#computer) : ''
-    return inherited.with(joinArchivePaths(this.prefix, parent), {
-      exclude,
-      git: readRules(join(directory, '.gitignore')),
-      waiter,
-    })
+    const git = readRules(join(directory, '.gitignore'))
+    return inherited.with(joinArchivePaths(this.prefix, parent), { exclude, git, waiter })
   }
 
   /** Returns true for a directory whose entries must be visited. */

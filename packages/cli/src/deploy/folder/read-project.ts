@@ -56,12 +56,8 @@ export async function readProject(
     const files = readdirSync(path, { withFileTypes: true }).flatMap(one =>
       one.isDirectory() || one.name === found.file.dockerfile ? [] : one.name,
     )
-    return {
-      ...found,
-      system: computer.system,
-      folderName,
-      nearMisses: checkNames(files, one => existsSync(join(path, one))),
-    }
+    const nearMisses = checkNames(files, one => existsSync(join(path, one)))
+    return { ...found, system: computer.system, folderName, nearMisses }
   } catch (error) {
     if (error instanceof WaiterError) throw error
     throw unreadableFolder(error)
@@ -100,12 +96,8 @@ async function readFolder(
   if (path !== false) {
     const dockerfile = { path, text: read(path) }
     const ignoreFile = [`${path}.dockerignore`, '.containerignore', '.dockerignore'].find(exists)
-    const chosen = chooseFiles(
-      directory,
-      [],
-      ignoreFile === undefined ? undefined : parseIgnoreFile(open(ignoreFile)),
-      computer,
-    )
+    const ignored = ignoreFile === undefined ? undefined : parseIgnoreFile(open(ignoreFile))
+    const chosen = chooseFiles(directory, [], ignored, computer)
     // With a Dockerfile, `cmd` is an ordinary key, which replaces the image's command.
     const keys = { ...file.keys, ...(file.cmd !== undefined && { cmd: file.cmd }) }
     const folder = openFolder(chosen)

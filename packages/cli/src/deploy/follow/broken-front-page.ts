@@ -3,7 +3,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { quoteWord, WaiterError } from '@waiter/base'
 import { APP_FILE } from '@waiter/buildpack'
-import type { Json, WaiterApi } from '../../http/waiter-api.ts'
+import { type Json, query, type WaiterApi } from '../../http/waiter-api.ts'
 import type { Io } from '../../io.ts'
 import { isUnknownCall } from '../../status/status-api.ts'
 import { followAll, type Outcome, type WaitOptions } from '../../status/wait.ts'
@@ -70,14 +70,9 @@ async function tryToWithdraw(io: Io, broken: BrokenVersion): Promise<Outcome> {
   const { api, token, status, waitTimeout } = broken
   // With the etag, these calls cannot touch the version of a later deployment.
   const { etag = '' } = broken.outcome
-  const post = (path: string, query: Record<string, string> = {}) =>
-    api
-      .call({
-        method: 'POST',
-        path: `${path}?${new URLSearchParams({ token, ...query })}`,
-        headers: { 'if-match': etag },
-      })
-      .catch(keepWaiterError)
+  const headers = { 'if-match': etag }
+  const post = (path: string, parameters: Record<string, string> = {}) =>
+    api.call({ method: 'POST', path: `${path}?${query({ token, ...parameters })}`, headers }).catch(keepWaiterError)
   const follow = async (written: string): Promise<Outcome> => {
     const options = { wait: true, observeMs: 0, ...(waitTimeout !== undefined && { waitTimeout }) }
     const quiet = { ...io, out: () => undefined, err: () => undefined }

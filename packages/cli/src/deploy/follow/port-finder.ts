@@ -49,10 +49,8 @@ export class PortFinder {
     const { api, token, body, tell } = this.#options
     const seen = `It listens on port ${port}, and not on $PORT.`
     // The port may be that of a debugger or an administrator's page, which nobody should publish by accident.
-    if (
-      body['authentication'] === 'disabled' ||
-      (body['permitted-user'] ?? body['run-as-user']) !== body['run-as-user']
-    ) {
+    const permitsOthers = (body['permitted-user'] ?? body['run-as-user']) !== body['run-as-user']
+    if (body['authentication'] === 'disabled' || permitsOthers) {
       tell(`${seen} Others may use this token, so that port is used only if you deploy with --port ${port}.`)
       return undefined
     }

@@ -39,11 +39,8 @@ export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => 
   }
   const mayBeAmended = !isFirst && !rollout.isUnchanged && Object(rollout.body)['auto-keep'] === true
   const served: string[] = []
-  const outcomes = await followAll(
-    { ...io, out: line => void served.push(line) },
-    [{ api, token, etag, isFirst, mayBeAmended }],
-    options,
-  )
+  const collecting: Io = { ...io, out: line => void served.push(line) }
+  const outcomes = await followAll(collecting, [{ api, token, etag, isFirst, mayBeAmended }], options)
   const outcome = outcomes.get(token) as Outcome
   // A request of this user would not reach the owner's service, but start another one.
   const isReachable = outcome.state === 'serving' && outcome['started-for'] === undefined

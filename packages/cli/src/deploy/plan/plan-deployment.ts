@@ -49,10 +49,8 @@ function withDraft<Given extends Unplanned>(given: Given): Given & Pick<Deployme
 export function requireBuildable({ dockerfile }: ReadProject, ...descriptions: readonly JsonObject[]): void {
   if (dockerfile === undefined) return
   const env = descriptions.flatMap(({ env }) => (isMap(env) ? Object.entries(env) : []))
-  const checked = checkDockerfile(
-    dockerfile.text,
-    Object.fromEntries(env.map(([name, value]) => [name, String(value)])),
-  )
+  const variables = Object.fromEntries(env.map(([name, value]) => [name, String(value)]))
+  const checked = checkDockerfile(dockerfile.text, variables)
   if (!checked.ok && checked.error.needsValue !== true)
     throw cliError('refused', describeDockerfileProblem(checked.error))
 }
