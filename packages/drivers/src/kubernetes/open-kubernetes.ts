@@ -137,13 +137,8 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
       limit.review(service)
     },
   })
-  const watch = new ClusterWatch({
-    ...common,
-    cache,
-    platform,
-    heartbeat: confirmTerm,
-    onListed: () => inventory.endListing(),
-  })
+  const onListed = (): void => inventory.endListing()
+  const watch = new ClusterWatch({ ...common, cache, platform, heartbeat: confirmTerm, onListed })
   const pods = new Pods(api, watch)
   const isGone = options.namespaceSelector === undefined ? undefined : (name: string) => isNamespaceGone(api, name)
   const claims = new DataClaims({ ...common, cache, pods, platform, confirmTerm, isGone, data: options.data })
@@ -165,12 +160,6 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const { watchTokenOwners } = options
   if (watchTokenOwners !== undefined) void keepDnsNames({ ...common, confirmTerm, watchTokenOwners })
   const logs = new PodLogs({ api, cache, lastOutput })
-  return new KubernetesScheduler({
-    ...parts,
-    ...openTasks?.({ ...podParts, taskPods: cache.taskPods, confirmTerm }),
-    logs,
-    usage: new PodUsage(parts),
-    limit,
-    standby,
-  })
+  const tasks = openTasks?.({ ...podParts, taskPods: cache.taskPods, confirmTerm })
+  return new KubernetesScheduler({ ...parts, ...tasks, logs, usage: new PodUsage(parts), limit, standby })
 }

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { type StdioOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
@@ -45,18 +45,9 @@ export async function openRelay(plan: RelayPlan, address = '127.0.0.1'): Promise
     await Promise.all(servers.map(server => listen(server, address)))
     const ports = servers.map(server => (server.address() as AddressInfo).port)
     // Node has no public way to pass on a server without a channel for messages.
-    const stdio = [
-      'pipe',
-      'ignore',
-      'ignore',
-      ...servers.map(server => (server as unknown as Listener)._handle.fd),
-    ] as const
-    const child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM], {
-      stdio: [...stdio],
-      detached: true,
-      env: {},
-      cwd: '/',
-    })
+    const descriptors = servers.map(server => (server as unknown as Listener)._handle.fd)
+    const stdio: StdioOptions = ['pipe', 'ignore', 'ignore', ...descriptors]
+    const child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM], { stdio, detached: true, env: {}, cwd: '/' })
     if (child.pid === undefined) throw (await once(child, 'error'))[0]
     const input = child.stdin!.on('error', () => undefined)
     child.on('error', () => undefined).unref()

@@ -58,12 +58,8 @@ export class Cgroups {
   /** @param service the path of the service's cgroup, if it has one */
   create(name: string, limitMb: number, owner: UserIdentity | null, service?: string): Cgroup {
     if (this.version === 2) this.#enableMemory()
-    return Cgroup.create(
-      join(this.version === 2 && service !== undefined ? service : this.#folder, this.#prefix + name),
-      this.version,
-      Math.ceil(limitMb * MIB),
-      owner,
-    )
+    const parent = this.version === 2 && service !== undefined ? service : this.#folder
+    return Cgroup.create(join(parent, this.#prefix + name), this.version, Math.ceil(limitMb * MIB), owner)
   }
 
   /** Lists the cgroups of this data directory, including those left by an earlier Waiter. */

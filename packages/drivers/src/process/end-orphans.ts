@@ -84,10 +84,8 @@ async function findCgroups(
 
 async function endTrees(context: InstanceContext, trees: readonly ProcessTree[]): Promise<void> {
   const { members, clock, log } = context
-  log.warn(
-    { places: trees.map(({ sandbox }) => sandbox) },
-    'killing orphaned processes that belong to no running instance',
-  )
+  const places = trees.map(({ sandbox }) => sandbox)
+  log.warn({ places }, 'killing orphaned processes that belong to no running instance')
   const giveUpAtMs = performance.now() + ORPHANS_MS_MAX
   const deps = { findMembers: members.of, clock, log, isClosed: () => performance.now() > giveUpAtMs }
   const results = await Promise.all(trees.map(tree => stopTree(tree, STOP_GRACE_MS_MIN, deps)))

@@ -173,14 +173,9 @@ async function startShell(
 }
 
 function provideServiceCgroups({ context, definition }: Launch, identity: UserIdentity | null): readonly string[] {
+  const user = definition.effective['run-as-user']
   try {
-    return (
-      context.cgroups?.services?.provide({
-        name: definition.id,
-        user: definition.effective['run-as-user'],
-        identity,
-      }) ?? []
-    )
+    return context.cgroups?.services?.provide({ name: definition.id, user, identity }) ?? []
   } catch (cause) {
     context.log.warn({ serviceId: definition.id, cause: String(cause) }, 'cannot create a cgroup for a service')
     return []

@@ -169,10 +169,8 @@ async function checkProcesses(checks: PeriodicCheckOptions, outputs: OutputWatch
   )
   if (all.length === 0) return
   const snapshot = await members.scan()
-  const entriesByTree = members.sort(
-    snapshot,
-    all.map(({ processes }) => processes.tree),
-  )
+  const trees = all.map(({ processes }) => processes.tree)
+  const entriesByTree = members.sort(snapshot, trees)
   for (const { instance, processes } of all) {
     processes.checkAlive(snapshot.get(processes.stored.pid))
     const entries = entriesByTree.get(processes.tree) ?? []

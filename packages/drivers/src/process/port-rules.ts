@@ -31,6 +31,7 @@ export function renderRules({ holders, openAt, peers, admitsStrangers }: PortRul
   const all = [...holders]
   const owners = all.flatMap(([port, holder]) => (holder === 'container' ? [] : `${port} . ${holder}`))
   const published = all.flatMap(([port, holder]) => (holder === 'container' ? port : []))
+  const peersOf = (family: string): readonly string[] => peers.filter(peer => familyOf(peer) === family)
   const eachFamily = (rule: (family: string) => string): string => FAMILIES.map(rule).join('; ')
   const toCluster = openAt.map(one => `${WILDCARDS.includes(one) ? '' : `${familyOf(one)} daddr ${one} `}goto cluster`)
   const fromNetwork = (refusal: string): string =>
@@ -42,13 +43,7 @@ export function renderRules({ holders, openAt, peers, admitsStrangers }: PortRul
     renderSet('ports', 'inet_service', [...holders.keys()]),
     renderSet('published', 'inet_service', published),
     renderSet('owners', 'inet_service . uid', owners),
-    ...FAMILIES.map(ip =>
-      renderSet(
-        `peers_${ip}`,
-        ip === 'ip' ? 'ipv4_addr' : 'ipv6_addr',
-        peers.filter(peer => familyOf(peer) === ip),
-      ),
-    ),
+    ...FAMILIES.map(ip => renderSet(`peers_${ip}`, ip === 'ip' ? 'ipv4_addr' : 'ipv6_addr', peersOf(ip))),
     // A host that is just joining repeats a dropped packet after a second, so its request does not fail.
     `chain cluster { ${admitsStrangers ? 'accept' : `${eachFamily(ip => `${ip} saddr @peers_${ip} accept`)}; drop`}; }`,
     `chain to_process { ${fromNetwork(REFUSE)}; }`,

@@ -153,14 +153,8 @@ export class ProcessWorkload implements Workload {
     const { members, clock, log } = this.#context
     const exited = this.#exited.promise
     const isClosed = (): boolean => this.#context.isClosed()
-    const isStopped = await stopTree(this.tree, graceMs, {
-      findMembers: members.of,
-      clock,
-      log,
-      exited,
-      isClosed,
-      onForce,
-    })
+    const dependencies = { findMembers: members.of, clock, log, exited, isClosed, onForce }
+    const isStopped = await stopTree(this.tree, graceMs, dependencies)
     // The process is dead, but a child's exit code only arrives with its exit event.
     if (isStopped && this.#child !== null) await exited
     return isStopped

@@ -73,10 +73,8 @@ export async function runStartSteps(steps: readonly StartStep[], start: PendingS
   let merged: StartAdditions = {}
   for (const step of steps) {
     const added = await step.prepare({ ...start, earlier: merged })
-    const [environment, extra] = [
-      { ...merged.environment, ...added.environment },
-      { ...merged.extra, ...added.extra },
-    ]
+    const environment = { ...merged.environment, ...added.environment }
+    const extra = { ...merged.extra, ...added.extra }
     merged = { ...merged, ...added, environment, extra }
   }
   return merged

@@ -9,10 +9,8 @@ const PASSED_ON = /^(?:PATH|LANG|LC_[A-Z]+|TZ)$/
 export function selectStarterEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
 ): Readonly<Record<string, string>> {
-  const selected: Record<string, string> = {}
-  for (const [name, value] of Object.entries(environment)) {
-    if (value !== undefined && PASSED_ON.test(name)) selected[name] = value
-  }
+  const passed = Object.entries(environment).filter(([name, value]) => value !== undefined && PASSED_ON.test(name))
+  const selected = Object.fromEntries(passed)
   return { ...selected, PATH: removeNpmFolders(selected['PATH'] ?? '') || DEFAULT_PATH }
 }
 

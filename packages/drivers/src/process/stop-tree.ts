@@ -60,10 +60,8 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
       terminateNew(tree, members, terminated)
     }
     if (nowMs >= warnAtMs) {
-      deps.log.warn(
-        { pids: members.map(entry => entry.pid) },
-        'processes are still running after SIGKILL; waiting for them to exit',
-      )
+      const pids = members.map(entry => entry.pid)
+      deps.log.warn({ pids }, 'processes are still running after SIGKILL; waiting for them to exit')
       warnAtMs = nowMs + UNKILLABLE_WARNING_MS
     }
     const delayMs = nowMs < killAtMs ? Math.min(pollMs, killAtMs - nowMs) : pollMs

@@ -88,20 +88,13 @@ export class PlatformLink {
   #isReady = false
 
   constructor(options: PlatformLinkOptions) {
-    const { platform, store, clock, signal, log } = options
+    const { platform, clock, signal, log } = options
     this.platform = platform
     this.#options = options
     this.#conditions = new Conditions(clock, signal)
     this.#reachability = new Reachability({ platform: platform.name, clock, log })
     if (platform.isRemote)
-      this.#checkpoint = new Checkpoint({
-        platform: platform.name,
-        store,
-        clock,
-        signal,
-        log,
-        find: id => this.mirror.find(id),
-      })
+      this.#checkpoint = new Checkpoint({ ...options, platform: platform.name, find: id => this.mirror.find(id) })
   }
 
   /**

@@ -215,20 +215,12 @@ export class FleetView {
    */
   hostLeft(follower: HostFollower, wallMs: Millis): void {
     const away = follower.contact === 'up' ? {} : { hostContact: follower.contact }
+    const end = { state: 'killed', endedAtMs: wallMs, message: 'Its host has left the cluster' } as const
     for (const id of follower.mirror.serviceIds) {
       const definition = follower.mirror.find(id)?.definition
       if (definition !== undefined && !this.#isOnAHost(id)) this.#orphans.set(id, definition)
       for (const record of follower.mirror.running(id))
-        this.#hub.publish({
-          kind: 'instance',
-          instance: {
-            ...record,
-            ...away,
-            state: 'killed',
-            endedAtMs: wallMs,
-            message: 'Its host has left the cluster',
-          },
-        })
+        this.#hub.publish({ kind: 'instance', instance: { ...record, ...away, ...end } })
       this.publishService(id)
     }
     if (this.hearsay.review()) this.publishListing()

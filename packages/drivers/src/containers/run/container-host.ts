@@ -182,13 +182,8 @@ class ContainerHost implements ContainerRuntime {
       create: ({ instanceId, sandbox }) => {
         name = this.#prefix + basename(sandbox)
         const spec = createContainerSpec({ ...input, instanceId, ownerId: engine.ownerId })
-        return this.#add({
-          container: { name, ...source },
-          definition,
-          sandbox,
-          hasServed: false,
-          launch: { spec, relay, done },
-        })
+        const container = { name, ...source }
+        return this.#add({ container, definition, sandbox, hasServed: false, launch: { spec, relay, done } })
       },
       cancel: () => {
         release()

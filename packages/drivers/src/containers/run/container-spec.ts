@@ -122,25 +122,20 @@ function renderCommon(input: CommonInput, cmd: string, label: object) {
       RestartPolicy: { Name: 'no' },
       SecurityOpt: ['no-new-privileges'],
       CapDrop: ['NET_RAW'],
-      ...renderMounts(
-        facts,
-        directories.map(one => ({
-          Type: 'bind',
-          Source: one.path,
-          Target: one.kind === 'kept' ? one.target : TARGETS[one.kind],
-          ReadOnly: one.kind === 'release',
-        })),
-      ),
+      ...renderMounts(facts, directories),
       ...renderLimits(input),
     },
   }
 }
 
 /** With SELinux, a container may open only directories with its label, and only `Binds` can ask for that label. */
-function renderMounts(
-  { hasSelinux }: EngineFacts,
-  mounts: readonly { readonly Source: string; readonly Target: string; readonly ReadOnly: boolean }[],
-): object {
+function renderMounts({ hasSelinux }: EngineFacts, directories: readonly HostDirectory[]): object {
+  const mounts = directories.map(one => ({
+    Type: 'bind',
+    Source: one.path,
+    Target: one.kind === 'kept' ? one.target : TARGETS[one.kind],
+    ReadOnly: one.kind === 'release',
+  }))
   if (!hasSelinux) return { Mounts: mounts }
   return { Binds: mounts.map(({ Source, Target, ReadOnly }) => `${Source}:${Target}:${ReadOnly ? 'ro' : 'rw'},z`) }
 }

@@ -118,15 +118,12 @@ export class ListAndWatch<T extends KubeObject> {
     const { api, path, labelSelector, times, clock, onProblem } = this.#options
     const interrupt = this.#interrupt
     const silence = setTimeout(() => interrupt.abort(), times.silenceMs)
-    const query = { watch: 'true', allowWatchBookmarks: 'true', timeoutSeconds: times.watchSecs }
+    const watch = { watch: 'true', allowWatchBookmarks: 'true', timeoutSeconds: times.watchSecs }
+    const query = { labelSelector, resourceVersion: this.#version, ...watch }
     const beganMs = clock.nowMs()
     this.#isInDoubt = true
     try {
-      const response = await api.open(
-        path,
-        { labelSelector, resourceVersion: this.#version, ...query },
-        interrupt.signal,
-      )
+      const response = await api.open(path, query, interrupt.signal)
       onProblem(null)
       for await (const line of readLines(response)) {
         silence.refresh()

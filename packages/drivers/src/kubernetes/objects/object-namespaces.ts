@@ -21,13 +21,11 @@ export interface ObjectNamespacesOptions extends PolicyContext {
  * Returns the namespaces that the previous leader had selected. A new leader begins with them, so that their services
  * keep running even if it cannot list namespaces.
  */
-export async function readSelectedNamespaces({
-  store,
-  platform,
-  namespaceSelector,
-}: Pick<ObjectNamespacesOptions, 'store' | 'platform' | 'namespaceSelector'>): Promise<readonly string[]> {
-  const entry =
-    namespaceSelector === undefined ? undefined : await store?.get(STORE_PREFIXES.objectNamespaces + platform)
+export async function readSelectedNamespaces(
+  options: Pick<ObjectNamespacesOptions, 'store' | 'platform' | 'namespaceSelector'>,
+): Promise<readonly string[]> {
+  if (options.namespaceSelector === undefined) return []
+  const entry = await options.store?.get(STORE_PREFIXES.objectNamespaces + options.platform)
   return entry === undefined ? [] : (JSON.parse(entry.value) as NamespacesRecord).selected
 }
 

@@ -174,12 +174,8 @@ function findRetriedTrouble(service: KubeService, nowMs: Millis): Trouble | null
 
 /** Returns the error of a pod that `isStuck`, or null if it has only crashed. */
 export function findStuckTrouble(service: KubeService): Trouble | null {
-  return (
-    stayingPods(service)
-      .filter(isStuck)
-      .map(troubleOf)
-      .find(one => one?.code) ?? null
-  )
+  const troubles = stayingPods(service).filter(isStuck).map(troubleOf)
+  return troubles.find(one => one?.code) ?? null
 }
 
 function troubleOf({ facts, instance, warning, sidecar }: PodEntry): Trouble | null {

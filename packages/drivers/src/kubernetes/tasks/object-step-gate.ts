@@ -23,10 +23,8 @@ export async function fetchFinishedRuns(
   if (name === undefined) return []
   const listed = (await fetchObject(api, name))?.status.releaseSteps ?? []
   const facts = { owner: namespaceUser(name.namespace), place, isExclusive: isSingleInstance(core) }
-  return readListedSteps(
-    listed.filter(step => !isStepOpen(step)),
-    facts,
-  )
+  const closed = listed.filter(step => !isStepOpen(step))
+  return readListedSteps(closed, facts)
 }
 
 /**

@@ -103,11 +103,9 @@ export class OfferLoop {
     this.#covered = new Set(unserved.filter(service => this.#covered.has(service) && !postponed.has(service)))
 
     const used = new Set(placements.flatMap(placement => placement.offers))
-    const offer_ids = offers.filter(offer => !used.has(offer)).map(({ id }) => id)
-    this.#noteLacks(
-      unserved,
-      usable.filter(offer => !used.has(offer)),
-    )
+    const isUnused = (offer: Offer): boolean => !used.has(offer)
+    const offer_ids = offers.filter(isUnused).map(({ id }) => id)
+    this.#noteLacks(unserved, usable.filter(isUnused))
     if (offer_ids.length > 0) calls.push(this.#subscription.send({ type: 'DECLINE', decline: { offer_ids, filters } }))
     await Promise.all(calls)
   }

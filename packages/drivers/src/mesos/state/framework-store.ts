@@ -77,9 +77,8 @@ export class FrameworkStore {
   async load(): Promise<{ services: StoredService[]; tasks: StoredTask[] }> {
     const services: StoredService[] = []
     const tasks: StoredTask[] = []
-    for (const { key, value, version } of await this.#retry(() =>
-      Array.fromAsync(this.#options.store.list(this.#prefix)),
-    )) {
+    const entries = await this.#retry(() => Array.fromAsync(this.#options.store.list(this.#prefix)))
+    for (const { key, value, version } of entries) {
       const name = key.slice(this.#prefix.length)
       this.#versions.set(name, version)
       if (name.startsWith('service/')) services.push(JSON.parse(value))

@@ -94,10 +94,8 @@ export class TaskTracker {
     task.instance?.detach()
     await store.removeTask(id)
     if (this.tasks.has(id)) this.#kill(nameOf(task.stored), task.stored.isUnreachable)
-    await inventory.until(
-      () => !this.tasks.has(id),
-      computeStopGraceMs(task.service.definition.effective) + CONFIRMATION_MS_MAX,
-    )
+    const stopMsMax = computeStopGraceMs(task.service.definition.effective) + CONFIRMATION_MS_MAX
+    await inventory.until(() => !this.tasks.has(id), stopMsMax)
     this.#forget(task)
   }
 

@@ -135,11 +135,8 @@ export class ServiceCgroups {
   /** Removes the cgroup of one service or task, or of all, and the parents that become empty. */
   removeUnused(name?: string): void {
     const users = this.#roots.flatMap(listFolders)
-    removeFolders([
-      ...(name === undefined ? this.list() : users.map(user => join(user, name))),
-      ...users,
-      ...this.#roots,
-    ])
+    const services = name === undefined ? this.list() : users.map(user => join(user, name))
+    removeFolders([...services, ...users, ...this.#roots])
   }
 
   #provideIn(root: string, { name, user, identity, weight = 1 }: Sharer): string {

@@ -157,10 +157,8 @@ export class OutputArchive {
       .filter(segment => segment.writtenAtMs >= oldestMs && segment.bytes > 0)
       .sort((a, b) => b.writtenAtMs - a.writtenAtMs)
     const ownerOf = ({ serviceId }: Segment): string => this.#owners.get(serviceId) ?? ''
-    const fitting = keepFirst(
-      orderByShare(candidates, ownerOf, ({ bytes }) => bytes),
-      hostBytesMax,
-    )
+    const byShare = orderByShare(candidates, ownerOf, ({ bytes }) => bytes)
+    const fitting = keepFirst(byShare, hostBytesMax)
     const kept = new Set(orderByShare(fitting, ownerOf).slice(0, SEGMENTS_MAX))
     return new Set(services.flat().filter(segment => !kept.has(segment)))
   }

@@ -223,10 +223,8 @@ export class OutputCollector {
     const { clock } = this.#options
     // Moving a round to a beat can lengthen its pause, in which an instance could overrun its backlog.
     const pauseMs = this.#followed.size === 0 ? alignPause(clock, ROUND_MS) : ROUND_MS
-    return clock.schedule(
-      this.#isRoundCut || this.#behind.size > 0 ? CATCH_UP_MS : pauseMs,
-      () => void this.#runRound(),
-    )
+    const isBehind = this.#isRoundCut || this.#behind.size > 0
+    return clock.schedule(isBehind ? CATCH_UP_MS : pauseMs, () => void this.#runRound())
   }
 
   async #runRound(): Promise<void> {
