@@ -191,8 +191,6 @@ function hasCode(path: string, uploaded: readonly string[]): boolean {
 }
 
 function hasServerCode(path: string, uploaded: readonly string[]): boolean {
-  return hasCode(
-    path,
-    uploaded.filter(file => !(PUBLIC.test(file) && FOR_BROWSERS.test(file))),
-  )
+  const forServer = uploaded.filter(file => !(PUBLIC.test(file) && FOR_BROWSERS.test(file)))
+  return hasCode(path, forServer)
 }

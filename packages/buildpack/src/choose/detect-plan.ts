@@ -34,14 +34,8 @@ export function detectPlan(project: Project, source: Source): Plan {
   const site = start !== undefined && 'static' in start ? start.static : undefined
   const build = composeBuild(findings, site, [node?.leftovers, other && '.venv'])
   const path = findings.toReversed().flatMap(one => one.path ?? [])
-  const found = {
-    name: main?.name,
-    source: main?.source,
-    start,
-    build,
-    path,
-    djangoDirectory: findDjangoDirectory(source),
-  }
+  const djangoDirectory = findDjangoDirectory(source)
+  const found = { name: main?.name, source: main?.source, start, build, path, djangoDirectory }
   const base = planDeployment(project, found)
   if (file.build === undefined) requireBuildable(project, source, findings, found)
   const isOverruled = other === undefined ? isGiven : file.build !== undefined

@@ -270,13 +270,8 @@ function refuseFaults(examined: Examined): void {
   })
   if (faults.length === 0) return
   const names = new Set([...(circumstances.skipChecks ?? []), ...faults.map(({ name }) => name)])
-  throw refusal(
-    [
-      `A part of ${circumstances.token} would not work. Nothing has changed.`,
-      ...faults.map(({ text }) => text),
-      adviseSkip([...names]),
-    ].join('\n'),
-  )
+  const lead = `A part of ${circumstances.token} would not work. Nothing has changed.`
+  throw refusal([lead, ...faults.map(({ text }) => text), adviseSkip([...names])].join('\n'))
 }
 
 /** `findings` also has those that a variable mends at present, because a later write may remove it. */

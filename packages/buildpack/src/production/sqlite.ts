@@ -32,12 +32,6 @@ export function guessDatabase(application: Application): string | undefined {
   const uploaded = paths.find(path => posix.basename(path) === posix.basename(name))
   const parts = [...before.matchAll(/["']([\w./-]+)["']\s*[,/]/g)].map(([, part]) => part!)
   const isBesideFile = /dirname|__file__|base_?dir/i.test(before)
-  return (
-    uploaded ??
-    posix.join(
-      isBesideFile ? posix.dirname(quoted.path) : '.',
-      ...parts.filter(part => !/^sqlite|^[A-Z_]+$/.test(part)),
-      name,
-    )
-  )
+  const directories = parts.filter(part => !/^sqlite|^[A-Z_]+$/.test(part))
+  return uploaded ?? posix.join(isBesideFile ? posix.dirname(quoted.path) : '.', ...directories, name)
 }

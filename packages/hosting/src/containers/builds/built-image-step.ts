@@ -38,14 +38,10 @@ export class BuiltImageStep implements StartStep {
     this.#attempts.endPauseFor(start)
     const { id, effective } = start.definition
     const { release } = effective
-    if (release === undefined)
-      throw new WaiterError(
-        `The image ${BUILT_IMAGE} needs a release. Run waiter deploy in a folder with a Dockerfile.`,
-        {
-          code: 'WTR_NO_SUCH_RELEASE',
-          status: 404,
-        },
-      )
+    if (release === undefined) {
+      const message = `The image ${BUILT_IMAGE} needs a release. Run waiter deploy in a folder with a Dockerfile.`
+      throw new WaiterError(message, { code: 'WTR_NO_SUCH_RELEASE', status: 404 })
+    }
     const action = `load the image of the release ${shortReleaseId(release)}`
     const image = await this.#attempts.run(id, action, signal =>
       this.#images.provide(release, effective['run-as-user'], signal),

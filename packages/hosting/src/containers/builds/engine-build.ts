@@ -99,14 +99,8 @@ async function follow(
   let outputBytes = 0
   let lastOutput = ''
   try {
-    for await (const line of client.lines<BuildLine>({
-      method: 'POST',
-      path: '/build',
-      query,
-      body,
-      timeoutMs,
-      signal,
-    })) {
+    const lines = client.lines<BuildLine>({ method: 'POST', path: '/build', query, body, timeoutMs, signal })
+    for await (const line of lines) {
       const { stream = '', error, aux } = line
       if (error !== undefined) throw describeFailure(error, build, lastOutput)
       // Docker reports the id of each stage. The output of a step cannot forge this field.

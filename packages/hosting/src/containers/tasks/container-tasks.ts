@@ -51,17 +51,10 @@ export class ContainerTasks implements TaskDriver {
   async #describe({ id, order, environment, additions }: TaskStart, facts: EngineFacts): Promise<ContainerLaunch> {
     const { client, ownerId, separateNetworks } = this.#engine
     const { definition, client: user } = order
-    if (additions.image === undefined) throw new Error(`This host has no image for ${definition.id}.`)
+    const { image } = additions
+    if (image === undefined) throw new Error(`This host has no image for ${definition.id}.`)
     const directories = findDirectories({ definition, additions })
-    const input = {
-      definition,
-      ownerId,
-      image: additions.image,
-      environment,
-      directories,
-      facts,
-      pidsMax: this.#pidsMax,
-    }
+    const input = { definition, ownerId, image, environment, directories, facts, pidsMax: this.#pidsMax }
     const network = await separateNetworks?.provideAutomatic(definition.effective['run-as-user'])
     const spec = createTaskSpec(input, id, order, network)
     return {

@@ -161,10 +161,8 @@ export class AsideUpkeep {
     const describe = (written: typeof lost) => ({ ...summarize({ ...found, written }, record), keep: content.keep })
     if (lost.length > 0)
       this.#save({ ...record, id: `${id}c`, content: describe(lost), isDropped: true, isNews: false })
-    await prune(
-      path,
-      lost.map(file => file.path),
-    )
+    const scratch = lost.map(file => file.path)
+    await prune(path, scratch)
     this.#save({ ...record, content: describe(left) })
   }
 
@@ -173,10 +171,8 @@ export class AsideUpkeep {
     const found = await survey(path, record)
     const left = { ...found, written: found.written.filter(file => !isCache(file)) }
     if (isEmpty(left)) return await this.#remove(record.id)
-    await prune(
-      path,
-      found.written.filter(isCache).map(file => file.path),
-    )
+    const caches = found.written.filter(isCache).map(file => file.path)
+    await prune(path, caches)
     this.#save({ ...record, content: summarize(left, record), isOutdated: true })
   }
 

@@ -79,12 +79,8 @@ export class HostAside implements HostAsideCalls {
     await this.upkeep.check()
     for (const record of this.upkeep.list().filter(isMeant)) {
       const { id, isDropped, setAsideAtMs, content } = record
-      entries.set(id, {
-        ...describe(record),
-        state: isDropped ? 'dropped' : 'set-aside',
-        setAsideAtMs,
-        content: content!,
-      })
+      const state = isDropped ? 'dropped' : 'set-aside'
+      entries.set(id, { ...describe(record), state, setAsideAtMs, content: content! })
     }
     return [...entries.values()]
   }
@@ -129,18 +125,8 @@ export class HostAside implements HostAsideCalls {
 
 function describe(origin: Origin & { readonly id: string }): Omit<AsideEntry, 'state' | 'content'> {
   const { id, place, token, owner, user, service, version, release, startedAtMs, own, isPinned } = origin
-  return {
-    id,
-    place,
-    token,
-    owner,
-    user,
-    service,
-    version,
-    release,
-    startedAtMs: startedAtMs || own?.toMs,
-    ...(isPinned && { isPinned }),
-  }
+  const writer = { token, owner, user, service, version, release }
+  return { id, place, ...writer, startedAtMs: startedAtMs || own?.toMs, ...(isPinned && { isPinned }) }
 }
 
 function noFiles(message: string): WaiterError {

@@ -21,16 +21,9 @@ export async function packFiles(
   { written, isComplete }: Survey,
   renames: readonly string[] = TO_KNOWN_PATHS,
 ): Promise<Readable> {
-  const { child, ended } = await startTar(directory, [
-    '-cf',
-    '-',
-    ...renames,
-    isComplete ? '--no-recursion' : '--recursion',
-    '--sparse',
-    '--null',
-    '-T',
-    '-',
-  ])
+  const recursion = isComplete ? '--no-recursion' : '--recursion'
+  const args = ['-cf', '-', ...renames, recursion, '--sparse', '--null', '-T', '-']
+  const { child, ended } = await startTar(directory, args)
   const archive = new PassThrough().on('error', () => undefined).on('close', () => child.kill('SIGKILL'))
   child.stdout.pipe(archive, { end: false })
   child.stdin.end(isComplete ? written.map(({ path }) => `./${path}\0`).join('') : '.\0')

@@ -84,10 +84,8 @@ export class DataLimit implements StartStep {
     const names = [...services.values()]
       .filter(({ definition }) => locate(definition) === path)
       .flatMap(({ definition }) => directories.findUsedBy(tenantOf(definition), definition.id) ?? [])
-    const sizes = await measureTrees(
-      Array.from(new Set(names), name => directories.pathOf(name)),
-      stopped,
-    )
+    const paths = Array.from(new Set(names), name => directories.pathOf(name))
+    const sizes = await measureTrees(paths, stopped)
     const [largest = 0, second = 0] = [...sizes.values()].sort((a, b) => b - a)
     return largest + second
   }

@@ -173,10 +173,8 @@ export class FileWatch implements InstanceObserver {
 
   async dropCaches(sandbox: string): Promise<void> {
     const { written } = await survey(sandbox, { place: 'home', except: OUTPUT_FILES })
-    await prune(
-      sandbox,
-      written.filter(isCache).map(({ path }) => path),
-    )
+    const caches = written.filter(isCache).map(({ path }) => path)
+    await prune(sandbox, caches)
   }
 
   wantsFiles(definition: ServiceDefinition): boolean {

@@ -65,14 +65,8 @@ export async function findCopies(
     const name = basename(directory).slice(-ID_CHARS)
     const { id: labelled = name, servedAtMs } = sources.directories.aside.findLabel(directory) ?? {}
     const id = chosen.includes(name) ? name : labelled
-    copies.push({
-      id,
-      version,
-      ...describeServing(servedAtMs),
-      directory,
-      ...measureCopy(files),
-      isInUse: users.some(isRunning),
-    })
+    const isInUse = users.some(isRunning)
+    copies.push({ id, version, ...describeServing(servedAtMs), directory, ...measureCopy(files), isInUse })
   }
   if (path === KEPT_HOME)
     for (const instance of instances) {

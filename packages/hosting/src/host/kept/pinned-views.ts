@@ -106,12 +106,8 @@ export class PinnedViews {
     const keeping = { ...describeKeeping(definition), identity, dataDirectory, release: undefined, isAlone: false }
     const folders = await KeepWork.hold(this.#host, keeping, signal, async work => {
       const shipped = readShipped(dataDirectory)
-      const views = paths.map(path => ({
-        path,
-        shipment,
-        isPinned,
-        isShipped: shipped.get(path) === nameShipment(shipment, path),
-      }))
+      const isShipped = (path: string): boolean => shipped.get(path) === nameShipment(shipment, path)
+      const views = paths.map(path => ({ path, shipment, isPinned, isShipped: isShipped(path) }))
       return (await work.run([{ kind: 'view', views }])) as readonly string[]
     })
     this.#watches.setNewest(key, { folders: [join(dataDirectory, SHIPPED_FILE), ...folders], times })

@@ -159,17 +159,8 @@ async function addContents(
     const found = 'found' in copy ? copy.found : label && (await surveyInPlace(label, { within }))
     const files = found?.written.filter(({ kind }) => kind !== 'directory') ?? []
     const isKnown = found?.isComplete && files.length > 0 && files.every(({ digest }) => digest !== undefined)
-    described.push(
-      isKnown
-        ? {
-            ...copy,
-            content: files
-              .map(file => `${file.path} ${file.digest}`)
-              .sort()
-              .join('\n'),
-          }
-        : copy,
-    )
+    const digests = files.map(file => `${file.path} ${file.digest}`)
+    described.push(isKnown ? { ...copy, content: digests.sort().join('\n') } : copy)
   }
   return described
 }

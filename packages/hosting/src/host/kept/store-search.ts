@@ -54,10 +54,8 @@ export class StoreSearch {
       .sort((a, b) => rankOf(b) - rankOf(a) || b.modifiedAtMs - a.modifiedAtMs)
       .slice(0, READS_MAX)
     const unknown = changed.filter(file => file.isServed && mayBeMentioned(file.path) && !markOf(file)?.mention)
-    const mentions = await findMentions(
-      unknown.map(({ path }) => path),
-      sources,
-    )
+    const paths = unknown.map(({ path }) => path)
+    const mentions = await findMentions(paths, sources)
     for (const file of changed) {
       const before = markOf(file)
       const mark = readMark(file, before, mentions.get(file.path) ?? before?.mention)

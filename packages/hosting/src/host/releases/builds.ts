@@ -132,10 +132,8 @@ export class Builds {
   #begin(key: string, order: HostOrder, work: Work): Build {
     const { hostId, clock, log } = this.#host
     const { owner } = order
-    const shares = new OwnerShares(
-      BUILDS_MAX,
-      Array.from(this.#builds.values(), build => build.owner),
-    )
+    const owners = Array.from(this.#builds.values(), build => build.owner)
+    const shares = new OwnerShares(BUILDS_MAX, owners)
     if (!shares.hasRoom(owner) || shares.heldBy(owner) >= BUILDS_PER_OWNER_MAX) {
       const message = `Too many builds are waiting on the host ${hostId}. It takes ${BUILDS_PER_OWNER_MAX} of one user, and its users share ${BUILDS_MAX}. Try again later. To see them: waiter tasks list`
       throw new WaiterError(message, { code: 'WTR_BUILD_BUSY', status: 503, retryable: true })
@@ -164,13 +162,8 @@ export class Builds {
         const source = 'source' in order ? order.source : undefined
         log.info({ token: order.token, source, code, why: message }, 'a build failed')
         const { exitCode } = details
-        return {
-          kind: 'failed',
-          code,
-          message,
-          retryable,
-          ...(typeof exitCode === 'number' && { 'exit-code': exitCode }),
-        }
+        const exit = typeof exitCode === 'number' && { 'exit-code': exitCode }
+        return { kind: 'failed', code, message, retryable, ...exit }
       })
       .then(result => {
         this.#runs.delete(run)

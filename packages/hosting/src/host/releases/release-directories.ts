@@ -140,14 +140,8 @@ export class ReleaseDirectories {
     const marker = this.markers.read(name)
     const fromMs = lstatSync(this.pathOf(name), { throwIfNoEntry: false })?.birthtimeMs ?? 0
     const own = marker?.completedAtMs ? { fromMs, toMs: marker.completedAtMs } : undefined
-    return {
-      place: 'code',
-      name,
-      tenant: name.split('-')[0],
-      release: marker?.release,
-      service: marker?.services.at(-1),
-      own,
-    }
+    const [tenant] = name.split('-')
+    return { place: 'code', name, tenant, release: marker?.release, service: marker?.services.at(-1), own }
   }
 
   /**

@@ -21,9 +21,7 @@ export class ReleaseFolders {
   /** Lists the folders, first the one for new directories. */
   list(): readonly [string, ...string[]] {
     if (this.#outer === undefined || !existsSync(this.#outer)) this.#outer = this.#provideOuter()
-    const outer = this.#outer
-    if (outer === undefined) return [this.#inner]
-    return [outer, this.#inner]
+    return this.#outer === undefined ? [this.#inner] : [this.#outer, this.#inner]
   }
 
   listNames(): readonly string[] {

@@ -112,16 +112,8 @@ export class ProcessTasks implements TaskDriver {
     const directory = command.directory ?? sandbox
     const variables = { ...starterEnvironment, HOME: sandbox, ...own, WAITER_SANDBOX: sandbox }
     const shown = new DotlessFolder(this.#dataDir, this.#host.log).showVariables(variables, directory)
-    return {
-      ...command,
-      shell,
-      openFiles,
-      directory,
-      environment: { ...variables, ...shown },
-      sandbox,
-      cgroup: cgroups?.create(id, memMb, identity, shares[0]).path ?? null,
-      shares,
-    }
+    const cgroup = cgroups?.create(id, memMb, identity, shares[0]).path ?? null
+    return { ...command, shell, openFiles, directory, environment: { ...variables, ...shown }, sandbox, cgroup, shares }
   }
 
   async clear(id: string): Promise<void> {
