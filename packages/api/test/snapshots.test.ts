@@ -19,16 +19,12 @@ async function takeSnapshot(store: KeyValueStore, about: typeof header): Promise
 
 async function restoreSnapshot(store: KeyValueStore, bytes: Buffer, force: boolean, token?: string) {
   const half = bytes.length >> 1
-  const snapshot = await receiveSnapshot(async take => {
+  await using snapshot = await receiveSnapshot(async take => {
     await take(bytes.subarray(0, half))
     await take(bytes.subarray(half))
   }, directory)
   t.strictSame(readdirSync(directory), [], 'what waits on the disk has no name')
-  try {
-    return await (token === undefined ? snapshot.restore(store, force) : snapshot.restoreToken(store, token))
-  } finally {
-    await snapshot.close()
-  }
+  return await (token === undefined ? snapshot.restore(store, force) : snapshot.restoreToken(store, token))
 }
 
 async function storeWith(entries: Readonly<Record<string, string>>): Promise<KeyValueStore> {

@@ -88,28 +88,25 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
 async function restore(call: ApiCall, parts: ApiParts, how: { readonly force: boolean } | { readonly token: string }) {
   const { store, log, secretSealer, spoolDirectory = tmpdir() } = parts.options
   const { exchange } = call.env
-  const snapshot = await receiveSnapshot(take => exchange.readBodyInPieces(SNAPSHOT_BYTES_MAX, take), spoolDirectory)
-  try {
-    const restored = await ('token' in how
-      ? snapshot.restoreToken(store, how.token)
-      : snapshot.restore(store, how.force))
-    log.warn({ ...restored, ...how }, 'a snapshot was restored')
-    const isRestored = ([token]: readonly [string, unknown]): boolean => !('token' in how) || token === how.token
-    const releases = [...(await snapshot.restoreReleases(store))].filter(isRestored)
-    const gone = await findGoneReleases(
-      parts,
-      releases.map(([, release]) => release),
-    )
-    const tokens = releases.flatMap(([token, release]) => (gone.has(release) ? token : []))
-    const unreadable = [...(await findUnreadableSecrets(store, secretSealer))].filter(isRestored)
-    return call.json({
-      ...restored,
-      ...(tokens.length > 0 ? { 'tokens-without-release': tokens } : {}),
-      ...(unreadable.length > 0 ? { 'unreadable-secrets': Object.fromEntries(unreadable) } : {}),
-    })
-  } finally {
-    await snapshot.close()
-  }
+  await using snapshot = await receiveSnapshot(
+    take => exchange.readBodyInPieces(SNAPSHOT_BYTES_MAX, take),
+    spoolDirectory,
+  )
+  const restored = await ('token' in how ? snapshot.restoreToken(store, how.token) : snapshot.restore(store, how.force))
+  log.warn({ ...restored, ...how }, 'a snapshot was restored')
+  const isRestored = ([token]: readonly [string, unknown]): boolean => !('token' in how) || token === how.token
+  const releases = [...(await snapshot.restoreReleases(store))].filter(isRestored)
+  const gone = await findGoneReleases(
+    parts,
+    releases.map(([, release]) => release),
+  )
+  const tokens = releases.flatMap(([token, release]) => (gone.has(release) ? token : []))
+  const unreadable = [...(await findUnreadableSecrets(store, secretSealer))].filter(isRestored)
+  return call.json({
+    ...restored,
+    ...(tokens.length > 0 ? { 'tokens-without-release': tokens } : {}),
+    ...(unreadable.length > 0 ? { 'unreadable-secrets': Object.fromEntries(unreadable) } : {}),
+  })
 }
 
 function addRecoveryRoute(endpoints: Endpoints, parts: ApiParts): void {

@@ -55,7 +55,7 @@ export async function takeSnapshot(
 }
 
 /** A snapshot that has been fully received and verified. */
-export interface ReceivedSnapshot {
+export interface ReceivedSnapshot extends AsyncDisposable {
   /** Restores the snapshot into the cluster. See `SnapshotRestorer`. */
   restore(store: KeyValueStore, force: boolean): Promise<Restored>
   /**
@@ -66,7 +66,6 @@ export interface ReceivedSnapshot {
   restoreToken(store: KeyValueStore, token: string): Promise<Restored>
   /** Restores the records of releases, and returns the release of each token that has one. Call it after `restore`. */
   restoreReleases(store: KeyValueStore): Promise<ReadonlyMap<string, ReleaseId>>
-  close(): Promise<void>
 }
 
 /**
@@ -120,7 +119,7 @@ export async function receiveSnapshot(
           store,
           entriesOf(spool, () => true),
         ),
-      close: () => spool.close(),
+      [Symbol.asyncDispose]: () => spool.close(),
     }
   } catch (error) {
     await spool.close()

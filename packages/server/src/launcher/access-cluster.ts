@@ -12,13 +12,13 @@ export function accessOf(context: ChildContext): ClusterAccess {
     connect: async () => {
       const assistant = new Assistant<MembershipFunctions>(new URL('./membership-main.ts', import.meta.url))
       await assistant.call('open', context).catch(error => {
-        assistant.close()
+        assistant[Symbol.dispose]()
         throw error
       })
       return {
         join: (address, request) => assistant.call('join', { address, request }),
         leave: (address, nodes) => assistant.call('leave', { address, nodes }),
-        close: () => assistant.close(),
+        close: () => assistant[Symbol.dispose](),
       }
     },
   }

@@ -37,10 +37,6 @@ export async function refuseOutdatedPeers(options: StartOptions, settings: Setti
     storeSecrets: clusterSecrets,
     log: { kind: 'stderr' },
   }
-  const assistant = new Assistant<MembershipFunctions>(new URL('./membership-main.ts', import.meta.url))
-  try {
-    await assistant.call('refuseOutdated', { context, addresses })
-  } finally {
-    assistant.close()
-  }
+  using assistant = new Assistant<MembershipFunctions>(new URL('./membership-main.ts', import.meta.url))
+  await assistant.call('refuseOutdated', { context, addresses })
 }

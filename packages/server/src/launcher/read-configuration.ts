@@ -11,16 +11,12 @@ export async function readConfiguration(options: StartOptions): Promise<Configur
   const file = options.configFile
   const valueFiles = Object.entries(process.env).flatMap(([name, path]) => (/^WAITER_.*_FILE$/.test(name) ? path : []))
   const paths = [file, ...valueFiles].filter(path => path !== undefined)
-  const assistant = new Assistant<SettingsFunctions>(new URL('./settings-main.ts', import.meta.url), paths)
-  try {
-    return await assistant.call('read', {
-      file,
-      overrides: overridesOf(options),
-      dataDirectory: options.dataDirectory,
-      roles: options.roles,
-      isCheck: options.isCheck,
-    })
-  } finally {
-    assistant.close()
-  }
+  using assistant = new Assistant<SettingsFunctions>(new URL('./settings-main.ts', import.meta.url), paths)
+  return await assistant.call('read', {
+    file,
+    overrides: overridesOf(options),
+    dataDirectory: options.dataDirectory,
+    roles: options.roles,
+    isCheck: options.isCheck,
+  })
 }

@@ -63,17 +63,16 @@ export class Assistant<Offered extends Functions> {
   }
 
   /** Ends the assistant. */
-  close(): void {
+  [Symbol.dispose](): void {
     if (this.#child.connected) this.#child.disconnect()
   }
 }
 
 /** Makes this process an assistant. It exits when the launcher closes it or dies. */
 export function assist(functions: Functions): void {
-  const run = async (name: string, input: unknown): Promise<unknown> => await functions[name]?.(input as never)
   process.on('disconnect', () => process.exit(0))
   process.on('message', async ({ name, input }: Call) => {
-    const answer: Answer = await run(name, input).then(
+    const answer: Answer = await Promise.try(() => functions[name]?.(input as never)).then(
       result => ({ result }),
       error => ({ failure: toFailure(error) }),
     )
