@@ -15,6 +15,15 @@ import type { ControlStart } from '../process/messages.ts'
 import type { ParentLink } from '../process/run-child.ts'
 import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'
 
+interface MemberParts {
+  readonly message: ControlStart
+  readonly member: RaftMember
+  readonly self: MemberAddress
+  readonly calls: ClusterCalls
+  readonly parent: ParentLink
+  readonly log: Logger
+}
+
 /** The address that this member announces. */
 export function selfOf(
   { nodeId, host, raft, known }: ControlStart,
@@ -34,11 +43,7 @@ export async function askLeader(
 
 /** Asks this process and the control nodes of other hosts which of the marked processes have ended. */
 export function askForEndedProcesses(
-  {
-    message,
-    member,
-    calls,
-  }: { readonly message: ControlStart; readonly member: RaftMember; readonly calls: ClusterCalls },
+  { message, member, calls }: Pick<MemberParts, 'message' | 'member' | 'calls'>,
   marks: readonly string[],
 ): readonly Promise<readonly string[]>[] {
   const others = member.places().filter(({ hostId, address }) => hostId !== message.host.hostId && address !== '')
@@ -86,15 +91,7 @@ export function asClusterNode(
 }
 
 /** Notifies the launcher of membership changes, and announces this member's address to the others. */
-export function followMembers(parts: {
-  readonly message: ControlStart
-  readonly member: RaftMember
-  readonly self: MemberAddress
-  readonly calls: ClusterCalls
-  readonly parent: ParentLink
-  readonly log: Logger
-}): Announcer {
-  const { message, member, self, calls, parent, log } = parts
+export function followMembers({ message, member, self, calls, parent, log }: MemberParts): Announcer {
   const { raft, known } = message
   let sentVersion = 0
   const tellParent = (): void => {

@@ -116,36 +116,19 @@ export interface StopMessage {
   readonly lingerMs: number
 }
 
-/** The list of control processes. It is sent again whenever members or addresses change. */
-export interface MembersMessage {
-  readonly kind: 'members'
-  readonly members: readonly MemberAddress[]
-}
-
-/** The addresses where a router gets the measurements of its node's other workers. Sent again when one changes. */
-export interface SiblingsMessage {
-  readonly kind: 'siblings'
-  /** The `host:port` of each worker. */
-  readonly addresses: readonly string[]
-}
-
-/**
- * Starts or cancels a drain of the host. A draining router signals load balancers to avoid it, and a control process
- * asks the leader to move the host's instances to other hosts.
- */
-export interface DrainMessage {
-  readonly kind: 'drain'
-  readonly drains: boolean
-}
-
-/** Tells a router that another router on this host has exited, so that the leader need not wait for a timeout. */
-export interface RouterEndedMessage {
-  readonly kind: 'router-ended'
-  readonly routerId: string
-}
-
 /** Updates that the launcher sends to a running child. */
-export type NewsForChild = MembersMessage | SiblingsMessage | DrainMessage | RouterEndedMessage
+export type NewsForChild =
+  /** The list of control processes. It is sent again whenever members or addresses change. */
+  | { readonly kind: 'members'; readonly members: readonly MemberAddress[] }
+  /** The `host:port` where a router gets the measurements of each other worker of its node. Sent again when one changes. */
+  | { readonly kind: 'siblings'; readonly addresses: readonly string[] }
+  /**
+   * Starts or cancels a drain of the host. A draining router signals load balancers to avoid it, and a control process
+   * asks the leader to move the host's instances to other hosts.
+   */
+  | { readonly kind: 'drain'; readonly drains: boolean }
+  /** Tells a router that another router on this host has exited, so that the leader need not wait for a timeout. */
+  | { readonly kind: 'router-ended'; readonly routerId: string }
 
 /** Messages from the launcher to a child. */
 export type ToChild = StartMessage | StopMessage | NewsForChild

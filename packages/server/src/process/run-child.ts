@@ -1,16 +1,10 @@
 import { flushCompileCache } from 'node:module'
 import { type Logger, WaiterError } from '@waiter/base'
+import type { MemberAddress } from '@waiter/protocol'
 import { createLogger } from '../logging.ts'
 import { openChannel } from './channel.ts'
 import { adaptHeapGrowth, limitHeapGrowth } from './heap-growth.ts'
-import type {
-  ChildAddresses,
-  ChildNews,
-  MembersMessage,
-  SiblingsMessage,
-  StartMessage,
-  StopMessage,
-} from './messages.ts'
+import type { ChildAddresses, ChildNews, StartMessage, StopMessage } from './messages.ts'
 import { releaseMemoryWhenIdle } from './release-memory.ts'
 
 /** The running router or control node inside a child process. It is started once and stopped once. */
@@ -22,9 +16,9 @@ export interface ChildRole extends ChildAddresses {
 /** A running child's IPC channel to its parent. */
 export interface ParentLink {
   /** Sets the one listener for the list of control processes. It gets the latest list at once, then each change. */
-  onMembers(listener: (members: MembersMessage['members']) => void): void
+  onMembers(listener: (members: readonly MemberAddress[]) => void): void
   /** Sets the one listener for the addresses of the node's other workers, like `onMembers`. */
-  onSiblings(listener: (addresses: SiblingsMessage['addresses']) => void): void
+  onSiblings(listener: (addresses: readonly string[]) => void): void
   /** Sets the one listener for drain requests, like `onMembers`. */
   onDrain(listener: (drains: boolean) => void): void
   /** Sets the one listener for routers of this host that end from now on. */
@@ -61,8 +55,8 @@ export function runChild<Start extends StartMessage>(
 
   const { onMessage, send, end } = openChannel()
   let role: ChildRole | undefined
-  const members = new Latest<MembersMessage['members']>()
-  const siblings = new Latest<SiblingsMessage['addresses']>()
+  const members = new Latest<readonly MemberAddress[]>()
+  const siblings = new Latest<readonly string[]>()
   const draining = new Latest<boolean>()
   let onEnded: (routerId: string) => void = () => undefined
   const parent: ParentLink = {

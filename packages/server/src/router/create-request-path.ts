@@ -1,17 +1,9 @@
-import {
-  type ClientFacts,
-  createAuthentication,
-  createClientFacts,
-  createSealedBox,
-  type RequestAuthentication,
-} from '@waiter/auth'
+import { createAuthentication, createClientFacts, createSealedBox } from '@waiter/auth'
 import { systemClock } from '@waiter/base/node'
 import type { Exchange } from '@waiter/proxy'
 import {
   AccountGate,
   AdmissionGates,
-  type ApiServer,
-  type AsyncRequests,
   BackendFields,
   ClientAddresses,
   CONSENT_CHARS_MAX,
@@ -30,7 +22,6 @@ import {
   Interstitials,
   type KnownDescriptions,
   LinkGate,
-  type OldAssets,
   OwnAnswers,
   Pipeline,
   type RouterOptions,
@@ -39,12 +30,13 @@ import {
   type ServiceTable,
   SessionCookies,
   type TokenReplica,
-  type UseRecorder,
   type VersionChooser,
   withServiceAddresses,
 } from '@waiter/router'
 import type { OverridesRecord } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
+
+type PipelineOptions = ConstructorParameters<typeof Pipeline>[0]
 
 /** The router's view of tokens and services. */
 interface RouterState {
@@ -55,32 +47,8 @@ interface RouterState {
   readonly versions: VersionChooser
 }
 
-/** The components that authenticate and authorize a request. */
-interface Gates {
-  readonly isWaiterHost: (host: string) => boolean
-  readonly clientFacts: ClientFacts
-  readonly authentication: RequestAuthentication
-  readonly foreignPages: ForeignPages
-  readonly cors: CorsGate
-  readonly frontEnds: FrontEnds
-  readonly consents: Consents
-  readonly interstitials: Interstitials
-  readonly admission: AdmissionGates
-  readonly internalGate: InternalGate
-  readonly linkGate: LinkGate
-}
-
-/** The components that the request pipeline and Waiter's own HTTP API share. */
-export interface RequestParts extends Gates {
-  readonly descriptors: DescriptorCache
-  readonly clientAddresses: ClientAddresses
-  readonly finder: ServiceFinder
-  readonly backendFields: BackendFields
-  readonly ownAnswers: OwnAnswers
-  readonly apiUrlOf: (exchange: Exchange) => string
-}
-
-export function createRequestParts(options: RouterOptions, state: RouterState): RequestParts {
+/** Creates the components that the request pipeline and Waiter's own HTTP API share. */
+export function createRequestParts(options: RouterOptions, state: RouterState) {
   const { routerId, version, services, entitlements, messages, supportInfo, renderHeader, passwordFor, store, log } =
     options
   const { table, tokens, overrides, descriptions, versions } = state
@@ -121,7 +89,8 @@ export function createRequestParts(options: RouterOptions, state: RouterState): 
   }
 }
 
-function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState, 'table' | 'tokens'>): Gates {
+/** Creates the components that authenticate and authorize a request. */
+function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState, 'table' | 'tokens'>) {
   const { services, entitlements, renderHeader, log } = options
   const isToken = (host: string): boolean => tokens.findByHost(host) !== undefined
   const isOwnName = createWaiterHostTest(services, isToken)
@@ -206,21 +175,10 @@ function createHttpsGate(options: RouterOptions, isPassedOn: (exchange: Exchange
 /** Creates the request pipeline. Call it after building the API, because the pipeline passes requests to the API. */
 export function createPipeline(
   options: RouterOptions,
-  parts: RequestParts,
-  {
-    table,
-    versions,
-    asyncRequests,
-    api,
-    versionUse,
-    oldAssets,
-  }: Pick<RouterState, 'table' | 'versions'> & {
-    readonly asyncRequests: AsyncRequests
-    readonly api: ApiServer
-    readonly versionUse: UseRecorder
-    readonly oldAssets: OldAssets
-  },
+  parts: ReturnType<typeof createRequestParts>,
+  own: Pick<PipelineOptions, 'api' | 'table' | 'versions' | 'versionUse' | 'oldAssets' | 'asyncRequests'>,
 ): Pipeline {
+  const { api, table, versions, versionUse, oldAssets, asyncRequests } = own
   const { secrets, clusterName } = options.authentication
   const box = createSealedBox({ secrets, clusterName, purpose: 'session cookie', charsMax: SESSION_COOKIE_CHARS_MAX })
   return new Pipeline({
