@@ -165,11 +165,9 @@ export async function beginSession(parts: SessionParts, term: Term, signal: Abor
     clock: epochClock,
     log,
   })
-  let isHalted = false
   let stopped: Promise<void> | undefined
   const halt = (): void => {
-    if (isHalted) return
-    isHalted = true
+    if (end.signal.aborted) return
     end.abort()
     stopComparing()
     clockReader.close()

@@ -15,6 +15,7 @@ import { portOf } from './router-workers.ts'
 const FIRST_LEADER_MS_MAX = 30_000
 /** The grace period of a removed member. It is short, because the member has no work to finish. */
 const RETIRE_GRACE_MS = 1_000
+const ENTRY = fileURLToPath(new URL('../control/control-main.ts', import.meta.url))
 
 export interface ControlGroupOptions {
   readonly members: Members
@@ -201,7 +202,7 @@ export class ControlGroup {
     while (taken.has(index)) index += 1
     const identity: ControlIdentity = { id, nodeId, index }
     const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? '']
-    const child: SupervisedChild = new SupervisedChild(entry(), () => this.#startOf(identity, child), log, {
+    const child: SupervisedChild = new SupervisedChild(ENTRY, () => this.#startOf(identity, child), log, {
       engineFlags: controlEngineFlags(given),
       isInner: this.#options.isInner,
       onReady: () => {
@@ -302,8 +303,4 @@ export class ControlGroup {
 
 function toAddresses({ id, grpc, raft }: MemberAddress) {
   return { id, address: grpc, raftAddress: raft }
-}
-
-function entry(): string {
-  return fileURLToPath(new URL('../control/control-main.ts', import.meta.url))
 }

@@ -68,17 +68,9 @@ function inUse(directory: string, owner: Owner | undefined): WaiterError {
 }
 
 function readOwner(file: string): Owner | undefined {
-  try {
-    const owner: unknown = JSON.parse(readFileSync(file, 'utf8'))
-    if (typeof owner !== 'object' || owner === null || !('pid' in owner) || !('startTime' in owner)) return undefined
-    const { pid, startTime } = owner
-    if (typeof pid !== 'number' || typeof startTime !== 'string') return undefined
-    return 'hostname' in owner && typeof owner.hostname === 'string'
-      ? { pid, startTime, hostname: owner.hostname }
-      : { pid, startTime }
-  } catch {
-    return undefined
-  }
+  const { pid, startTime, hostname } = attempt(() => JSON.parse(readFileSync(file, 'utf8'))) ?? {}
+  if (typeof pid !== 'number' || typeof startTime !== 'string') return undefined
+  return typeof hostname === 'string' ? { pid, startTime, hostname } : { pid, startTime }
 }
 
 /**

@@ -68,19 +68,11 @@ export async function keepGossip(
   }
 }
 
-/**
- * Returns the gossip id of a router. The id stays the same across restarts, so that other members immediately replace
- * the old process with the new one.
- */
-function gossipIdOf({ nodeId, seat }: RouterStart): string {
-  return `${nodeId}-worker-${seat}`
-}
-
-function nodeOptionsOf(message: RouterStart) {
-  const { settings, clusterSecrets, gossipBind, host } = message
+function nodeOptionsOf({ nodeId, seat, settings, clusterSecrets, gossipBind, host }: RouterStart) {
   const config = settings['gossip-config']
   return {
-    id: gossipIdOf(message),
+    // The id stays the same across restarts, so that other members immediately replace the old process with the new one.
+    id: `${nodeId}-worker-${seat}`,
     bind: gossipBind,
     advertisedHost: host.advertise,
     secrets: clusterSecrets,

@@ -161,11 +161,18 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     warmUp: () => loadAndWarmUp(message),
     log,
   })
-  const port = await listenOrExplain(() => router.listen({ ...bind, reusePort: bind.isShared }), bind)
+  const listen = (port: number, option?: string, terms?: { readonly tls: TlsTerms }): Promise<number> =>
+    listenOrExplain(
+      () => router.listen({ ...bind, port, reusePort: bind.isShared, ...terms }),
+      { ...bind, port },
+      option,
+    )
+  const port = await listen(bind.port)
   if (message.publicPort !== undefined) insidePort = port
   ownUrl = urlsOf(message, { port, securePort: undefined, publicPort: undefined }).httpUrl
-  const publicPort = await listenPublicly(router, message)
-  securePort = tls && (await listenSecurely(router, bind, tls))
+  const publicPort = message.publicPort === undefined ? undefined : await listen(message.publicPort, PUBLIC_PORT_OPTION)
+  securePort =
+    tls && (await listen(tls.port, SECURE_PORT_OPTION, { tls: { ...tls.terms, certificates: tls.files.certificates } }))
   const { httpUrl, httpsUrl, publicUrl } = urlsOf(message, { port, securePort, publicPort })
   const peers = await listenForPeers(router, message, auth)
   const listUrls = () => router.gossip?.listUrls() ?? []
@@ -319,8 +326,6 @@ async function listenForPeers(router: Router, { host, peerBind }: RouterStart, a
   return await startRpcServer({ ...peerBind, advertise: host.advertise }, services, auth)
 }
 
-type OpenTls = Awaited<ReturnType<typeof openTls>>
-
 /** Opens the certificate files, and the automatic certificates if they are configured. */
 async function openTls(
   message: RouterStart,
@@ -347,22 +352,6 @@ async function openTls(
     ticketSecret: Buffer.from(tls?.ticketSecret ?? '', 'base64'),
   }
   return { files, acme, port: tls?.port ?? 0, terms }
-}
-
-async function listenPublicly(router: Router, { bind, publicPort }: RouterStart): Promise<number | undefined> {
-  if (publicPort === undefined) return undefined
-  const where = { host: bind.host, port: publicPort }
-  return await listenOrExplain(() => router.listen({ ...where, reusePort: bind.isShared }), where, PUBLIC_PORT_OPTION)
-}
-
-async function listenSecurely(router: Router, bind: RouterStart['bind'], tls: OpenTls): Promise<number> {
-  const where = { host: bind.host, port: tls.port }
-  const terms = { ...tls.terms, certificates: tls.files.certificates }
-  return await listenOrExplain(
-    () => router.listen({ ...where, reusePort: bind.isShared, tls: terms }),
-    where,
-    SECURE_PORT_OPTION,
-  )
 }
 
 async function loadAndWarmUp(message: RouterStart): Promise<number> {
