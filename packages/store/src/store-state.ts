@@ -1,7 +1,7 @@
 import { assert } from '@waiter/base'
 import type { Change, Key, Version, Versioned } from './key-value-store.ts'
 import { SortedEntries } from './sorted-entries.ts'
-import { createWatchHub, type WatchLimits } from './watch-hub.ts'
+import { WatchHub, type WatchLimits } from './watch-hub.ts'
 
 /** A recorded write. */
 export type StateChange = Exclude<Change, { readonly kind: 'synced' | 'bulk' }>
@@ -31,7 +31,7 @@ export interface StoreState {
 export function createStoreState(watchLimits?: Partial<WatchLimits>): StoreState {
   let sorted = new SortedEntries()
   let version: Version = 0
-  const hub = createWatchHub(watchLimits)
+  const hub = new WatchHub(watchLimits)
   const list = (prefix: Key): Versioned[] => sorted.list(prefix)
   return {
     version: () => version,
@@ -53,6 +53,6 @@ export function createStoreState(watchLimits?: Partial<WatchLimits>): StoreState
     },
     watch: (prefix, signal, known = [], takesBulk = false) =>
       hub.watch({ prefix, signal, known, takesBulk, present: () => ({ entries: list(prefix), version }) }),
-    endWatches: hub.end,
+    endWatches: () => hub.end(),
   }
 }

@@ -20,26 +20,24 @@ export interface WatchOrder {
 }
 
 /** Distributes changes to watchers, each through its own bounded queue. */
-export interface WatchHub {
-  publish(change: Exclude<Change, { readonly kind: 'synced' | 'bulk' }>): void
+export class WatchHub {
+  readonly #limits: WatchLimits
+  readonly #watchers = new Set<Watcher>()
+  #hasEnded = false
+
+  constructor(limits: Partial<WatchLimits> = {}) {
+    this.#limits = { queueChangesMax: WATCH_QUEUE_CHANGES_MAX, queueBytesMax: WATCH_QUEUE_BYTES_MAX, ...limits }
+  }
+
+  publish(change: Exclude<Change, { readonly kind: 'synced' | 'bulk' }>): void {
+    for (const watcher of this.#watchers) watcher.offer(change)
+  }
+
   /** Starts a watch. The current entries are read when the first element is requested. */
-  watch(order: WatchOrder): AsyncIterable<Change>
-  /** Ends all current watches with `WTR_WATCH_LAGGED`, because the whole content was replaced. */
-  restart(why: string): void
-  /** Ends all current watches. Later ones end immediately. */
-  end(): void
-}
-
-/** Creates a hub that has no watchers yet. */
-export function createWatchHub(wanted: Partial<WatchLimits> = {}): WatchHub {
-  const limits = { queueChangesMax: WATCH_QUEUE_CHANGES_MAX, queueBytesMax: WATCH_QUEUE_BYTES_MAX, ...wanted }
-  const watchers = new Set<Watcher>()
-  let hasEnded = false
-
-  async function* watch({ prefix, signal, known, takesBulk, present }: WatchOrder): AsyncGenerator<Change> {
-    if (hasEnded || signal.aborted) return
-    const watcher = createWatcher(prefix, limits)
-    watchers.add(watcher)
+  async *watch({ prefix, signal, known, takesBulk, present }: WatchOrder): AsyncGenerator<Change> {
+    if (this.#hasEnded || signal.aborted) return
+    const watcher = new Watcher(prefix, this.#limits)
+    this.#watchers.add(watcher)
     signal.addEventListener('abort', watcher.end)
     try {
       const { entries: all, version } = present()
@@ -54,92 +52,86 @@ export function createWatchHub(wanted: Partial<WatchLimits> = {}): WatchHub {
       for (let change = await watcher.take(); change !== undefined; change = await watcher.take()) yield change
     } finally {
       signal.removeEventListener('abort', watcher.end)
-      watchers.delete(watcher)
+      this.#watchers.delete(watcher)
     }
   }
-  return {
-    publish: change => {
-      for (const watcher of watchers) watcher.offer(change)
-    },
-    watch,
-    restart: why => {
-      for (const watcher of watchers) watcher.restart(why)
-    },
-    end: () => {
-      hasEnded = true
-      for (const watcher of watchers) watcher.end()
-    },
+
+  /** Ends all current watches with `WTR_WATCH_LAGGED`, because the whole content was replaced. */
+  restart(why: string): void {
+    for (const watcher of this.#watchers) watcher.restart(why)
+  }
+
+  /** Ends all current watches. Later ones end immediately. */
+  end(): void {
+    this.#hasEnded = true
+    for (const watcher of this.#watchers) watcher.end()
   }
 }
 
-interface Watcher {
-  offer(change: Change): void
-  /** Returns the next change, or undefined if the watch has ended. Throws if changes were dropped. */
-  take(): Promise<Change | undefined>
-  /** Whether the watch has ended. Throws if changes were dropped. */
-  isOver(): boolean
-  /** Ends the watch because it has missed changes. `why` gives the reason. */
-  restart(why: string): void
-  end(): void
-}
+class Watcher {
+  readonly #prefix: Key
+  readonly #limits: WatchLimits
+  #queue: Change[] = []
+  #taken = 0
+  #queuedBytes = 0
+  /** Why changes were dropped, if any were. */
+  #lagReason: string | undefined
+  #hasEnded = false
+  #wake: (() => void) | undefined
 
-function createWatcher(prefix: Key, limits: WatchLimits): Watcher {
-  let queue: Change[] = []
-  let taken = 0
-  let queuedBytes = 0
-  let isLagging = false
-  let lagReason: string | undefined
-  let hasEnded = false
-  let wake: (() => void) | undefined
-  const isOver = (): boolean => {
-    if (isLagging && !hasEnded) {
-      throw watchLagged(
-        lagReason ??
-          `A watch of "${prefix}" was ended: it read so slowly that more than ${limits.queueChangesMax} changes or ` +
-            `${limits.queueBytesMax} bytes waited for it. Start it again.`,
+  constructor(prefix: Key, limits: WatchLimits) {
+    this.#prefix = prefix
+    this.#limits = limits
+  }
+
+  offer(change: Change): void {
+    if (this.#lagReason !== undefined || this.#hasEnded || !keyOf(change).startsWith(this.#prefix)) return
+    const { queueChangesMax, queueBytesMax } = this.#limits
+    const waiting = this.#queue.length - this.#taken
+    this.#queuedBytes += sizeOf(change)
+    if (waiting >= queueChangesMax || (waiting > 0 && this.#queuedBytes > queueBytesMax))
+      this.restart(
+        `A watch of "${this.#prefix}" was ended: it read so slowly that more than ${queueChangesMax} changes or ` +
+          `${queueBytesMax} bytes waited for it. Start it again.`,
       )
-    }
-    return hasEnded
+    else this.#queue.push(change)
+    this.#wake?.()
   }
-  return {
-    offer: change => {
-      const key = keyOf(change)
-      if (isLagging || hasEnded || !key.startsWith(prefix)) return
-      const bytes = sizeOf(change)
-      const waiting = queue.length - taken
-      isLagging = waiting >= limits.queueChangesMax || (waiting > 0 && queuedBytes + bytes > limits.queueBytesMax)
-      queuedBytes += bytes
-      if (isLagging) queue = []
-      else queue.push(change)
-      wake?.()
-    },
-    take: async () => {
-      while (!isOver() && queue.length === taken) {
-        await new Promise<void>(resolve => {
-          wake = resolve
-        })
-      }
-      if (hasEnded) return undefined
-      const change = queue[taken++] as Change
-      queuedBytes -= sizeOf(change)
-      if (taken === queue.length) {
-        queue = []
-        taken = 0
-      }
-      return change
-    },
-    isOver,
-    restart: why => {
-      isLagging = true
-      lagReason = why
-      queue = []
-      wake?.()
-    },
-    end: () => {
-      hasEnded = true
-      queue = []
-      wake?.()
-    },
+
+  /** Returns the next change, or undefined if the watch has ended. Throws if changes were dropped. */
+  async take(): Promise<Change | undefined> {
+    while (!this.isOver() && this.#queue.length === this.#taken) {
+      await new Promise<void>(resolve => {
+        this.#wake = resolve
+      })
+    }
+    if (this.#hasEnded) return undefined
+    const change = this.#queue[this.#taken++] as Change
+    this.#queuedBytes -= sizeOf(change)
+    if (this.#taken === this.#queue.length) {
+      this.#queue = []
+      this.#taken = 0
+    }
+    return change
+  }
+
+  /** Whether the watch has ended. Throws if changes were dropped. */
+  isOver(): boolean {
+    if (this.#lagReason !== undefined && !this.#hasEnded) throw watchLagged(this.#lagReason)
+    return this.#hasEnded
+  }
+
+  /** Ends the watch because it has missed changes. `why` gives the reason. */
+  restart(why: string): void {
+    this.#lagReason = why
+    this.#queue = []
+    this.#wake?.()
+  }
+
+  readonly end = (): void => {
+    this.#hasEnded = true
+    this.#queue = []
+    this.#wake?.()
   }
 }
 
