@@ -1,5 +1,5 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
-import { attempt } from '@waiter/base'
+import { attempt, err, ok, type Result } from '@waiter/base'
 import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { ALL_METHODS, LoggedExchange, type RequestContext, toRequestError } from '@waiter/router'
 import { REQUEST_MESSAGES } from '@waiter/services'
@@ -88,12 +88,12 @@ export function createApi(parts: ApiParts): Api {
 
   /** Returns undefined if the handler has already responded or is streaming. */
   const answer = async (exchange: Exchange, plain: RequestContext): Promise<OwnResponse | undefined> => {
-    const { request, waiterHeaders: given, refusal } = readRequest(exchange.head)
-    const waiterHeaders = parts.foreignPages.withoutOwnToken(exchange, given)
-    if (refusal !== undefined) {
-      answerError(exchange, plain, refusal)
+    const read = readRequest(exchange.head)
+    if (!read.ok) {
+      answerError(exchange, plain, read.error)
       return undefined
     }
+    const waiterHeaders = parts.foreignPages.withoutOwnToken(exchange, read.value.waiterHeaders)
     const entry = await enterApi(parts, exchange, waiterHeaders, parts.options.hasPublicMetrics)
     const { answerHeaders } = entry
     if (entry.isRefused) {
@@ -105,7 +105,7 @@ export function createApi(parts: ApiParts): Api {
     const context = { ...plain, identity, answerHeaders }
     const bindings = { exchange, context, identity, requester: identity?.principal ?? '', waiterHeaders }
     try {
-      const response = await app.fetch(request, bindings)
+      const response = await app.fetch(read.value.request, bindings)
       if (response.status === 404 && response.headers.get('x-waiter-answered') === null) {
         const isKnownPath = endpoints.methodsOf(exchange.head.path).length > 0
         answerError(exchange, context, isKnownPath ? WRONG_METHOD : NOT_FOUND)
@@ -209,20 +209,17 @@ function namedToken(head: RequestHead): { readonly token?: string } {
   return token ? { token } : {}
 }
 
-type ReadRequest = {
+interface ReadRequest {
+  readonly request: Request
   /** The `x-waiter-` headers, keyed by name without the prefix. */
   readonly waiterHeaders: ReadonlyMap<string, string>
-} & (
-  | { readonly request: Request; readonly refusal: undefined }
-  | { readonly request: undefined; readonly refusal: RequestError }
-)
+}
 
 /** Converts a request head for the handlers, or refuses a request that no handler could accept. */
-function readRequest(head: RequestHead): ReadRequest {
+function readRequest(head: RequestHead): Result<ReadRequest, RequestError> {
   const headers = new Headers()
   const waiterHeaders = new Map<string, string>()
-  const refuse = (refusal: RequestError): ReadRequest => ({ request: undefined, waiterHeaders, refusal })
-  if (!METHODS.has(head.method) || head.path === '*') return refuse(WRONG_METHOD)
+  if (!METHODS.has(head.method) || head.path === '*') return err(WRONG_METHOD)
   head.forEach((name, value) => {
     headers.append(name, value)
     const lower = name.toLowerCase()
@@ -231,9 +228,9 @@ function readRequest(head: RequestHead): ReadRequest {
   const url = `http://waiter.invalid${head.path}${head.query === null ? '' : `?${head.query}`}`
   // Access control uses the raw path, while routing uses the normalized one (`..` resolved, even if percent-encoded).
   // Refuse a path for which the two differ.
-  if (!URL.canParse(url) || !isSamePath(new URL(url).pathname, head.path)) return refuse(NOT_FOUND)
+  if (!URL.canParse(url) || !isSamePath(new URL(url).pathname, head.path)) return err(NOT_FOUND)
   const method = head.method === 'HEAD' ? 'GET' : head.method
-  return { request: new Request(url, { method, headers }), waiterHeaders, refusal: undefined }
+  return ok({ request: new Request(url, { method, headers }), waiterHeaders })
 }
 
 /** Compares two paths, ignoring differences in percent-encoding. */

@@ -8,10 +8,6 @@ export function urlsOfToken(parts: ApiParts, token: string, baseUrl: string): re
   return tokenUrls(token, record, baseUrl, record && insideUrlOf(parts, token, record))
 }
 
-export function urlOfToken(parts: ApiParts, token: string, baseUrl: string): string {
-  return urlsOfToken(parts, token, baseUrl)[0]
-}
-
 /** Returns the response header that names a token's URL inside the cluster, if the token has one. */
 export function clusterUrlHeader(
   parts: ApiParts,

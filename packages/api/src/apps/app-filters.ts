@@ -89,19 +89,13 @@ function textsOf(
 
 /** Returns the value at a dotted path as text, or an empty list if it is missing. Variable names may contain dots. */
 function readPath(value: unknown, path: string): readonly string[] {
-  let current: unknown = value
-  for (let rest = path; ;) {
-    if (typeof current !== 'object' || current === null) return []
-    if (Object.hasOwn(current, rest)) {
-      current = (current as Record<string, unknown>)[rest]
-      break
-    }
-    const dot = rest.indexOf('.')
-    const key = dot < 0 ? rest : rest.slice(0, dot)
-    if (dot < 0 || !Object.hasOwn(current, key)) return []
-    current = (current as Record<string, unknown>)[key]
-    rest = rest.slice(dot + 1)
+  if (typeof value !== 'object' || value === null) return []
+  const fields = value as Record<string, unknown>
+  if (!Object.hasOwn(fields, path)) {
+    const [key = ''] = path.split('.', 1)
+    return Object.hasOwn(fields, key) ? readPath(fields[key], path.slice(key.length + 1)) : []
   }
-  if (current === undefined || current === null) return []
-  return [typeof current === 'object' ? JSON.stringify(current) : String(current)]
+  const found = fields[path]
+  if (found === undefined || found === null) return []
+  return [typeof found === 'object' ? JSON.stringify(found) : String(found)]
 }

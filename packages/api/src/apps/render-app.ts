@@ -123,11 +123,10 @@ function scalingInForce({ definition, scaling: { policy, scalesToZero } }: Servi
 }
 
 function currentTokens(sources: ServiceView['summary']['sourceTokens'], context: RenderAppContext): string[] {
-  const names = new Set<string>()
-  for (const source of sources)
-    if (source.every(({ token, version }) => context.isCurrentVersion(token, version)))
-      for (const { token } of source) names.add(token)
-  return [...names].sort()
+  const current = sources.filter(source =>
+    source.every(({ token, version }) => context.isCurrentVersion(token, version)),
+  )
+  return [...new Set(current.flat().map(({ token }) => token))].sort()
 }
 
 /** Renders an instance for `/apps/:id`. Its output is shown only to users who may inspect the service. */

@@ -16,7 +16,7 @@ import {
 } from '../schemas/status.ts'
 import { ITEMS_PER_SLICE, sendJsonList } from '../send-json-list.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
-import { urlOfToken } from '../token-url.ts'
+import { urlsOfToken } from '../token-url.ts'
 import { addWakesToRows } from '../tokens/wake-warnings.ts'
 
 /**
@@ -221,7 +221,7 @@ async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow
     const secureUrl = certificates?.find(({ url }) => url !== null)?.url
     return {
       ...row,
-      url: secureUrl ?? urlOfToken(parts, row.name, baseUrl),
+      url: secureUrl ?? urlsOfToken(parts, row.name, baseUrl)[0],
       certificates,
       schedule: schedules.get(row.name),
       'temporary-files': notices.get(row.name),

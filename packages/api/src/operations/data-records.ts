@@ -10,10 +10,8 @@ export interface StoredDataRecord {
 
 /** Reads the records of all data directories. */
 export async function listDataRecords(store: KeyValueStore): Promise<readonly StoredDataRecord[]> {
-  const found: StoredDataRecord[] = []
-  for await (const { value, version } of store.list(STORE_PREFIXES.dataDirectories))
-    found.push({ record: parseDataRecord(value), version })
-  return found
+  const entries = await Array.fromAsync(store.list(STORE_PREFIXES.dataDirectories))
+  return entries.map(({ value, version }) => ({ record: parseDataRecord(value), version }))
 }
 
 /** Returns the record in a text, or none if it is damaged. A damaged record must not prevent a restore. */

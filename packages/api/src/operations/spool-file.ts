@@ -36,11 +36,8 @@ export class SpoolFile {
   /** @throws WaiterError WTR_NO_SPACE if the write fails */
   async write(bytes: Uint8Array): Promise<void> {
     try {
-      for (let at = 0; at < bytes.length;) {
-        const { bytesWritten } = await this.#file.write(bytes, at, bytes.length - at, this.#bytes)
-        at += bytesWritten
-        this.#bytes += bytesWritten
-      }
+      await this.#file.appendFile(bytes)
+      this.#bytes += bytes.length
     } catch (error) {
       throw noSpace(this.#directory, error)
     }

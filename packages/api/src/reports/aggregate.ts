@@ -8,15 +8,8 @@ import { isJsonObject, type JsonObject } from '@waiter/services'
  */
 export function aggregateMetrics(parts: readonly JsonObject[]): Record<string, unknown> {
   const names = new Set(parts.flatMap(part => Object.keys(part)))
-  return Object.fromEntries(
-    [...names].map(name => [
-      name,
-      combine(
-        name,
-        parts.map(part => part[name]),
-      ),
-    ]),
-  )
+  const valuesOf = (name: string): unknown[] => parts.map(part => part[name])
+  return Object.fromEntries([...names].map(name => [name, combine(name, valuesOf(name))]))
 }
 
 /**

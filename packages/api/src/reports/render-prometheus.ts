@@ -41,9 +41,8 @@ function hasFigures({ counts, machine, summary, fallbacks }: ServiceRuntime): bo
 export async function* renderPrometheus(pieces: readonly Measures[]): AsyncGenerator<Uint8Array> {
   const linesByHead = new Map<string, string[]>()
   for (const { head, lines } of pieces.flat()) {
-    const known = linesByHead.get(head)
-    if (known === undefined) linesByHead.set(head, [...lines])
-    else for (const line of lines) known.push(line)
+    const known = linesByHead.getOrInsertComputed(head, () => [])
+    for (const line of lines) known.push(line)
   }
   let text = ''
   for (const [head, lines] of linesByHead) {

@@ -172,10 +172,7 @@ export class RowTable {
 
   #resolve(token: string, record: TokenRecord): readonly TokenVersion[] {
     const key = this.#parts.rollouts.find(token, record) ?? record
-    const versions = this.#resolved.getOrInsertComputed(key, () =>
-      this.#inspector.versionsOf(token, record, record.owner),
-    )
-    return versions
+    return this.#resolved.getOrInsertComputed(key, () => this.#inspector.versionsOf(token, record, record.owner))
   }
 }
 

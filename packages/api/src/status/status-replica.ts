@@ -52,8 +52,7 @@ export class StatusReplica {
   #set(service: ServiceStatus): void {
     this.#remove(service.id)
     this.#services.set(service.id, service)
-    for (const token of tokensOf(service))
-      this.#idsByToken.set(token, (this.#idsByToken.get(token) ?? new Set()).add(service.id))
+    for (const token of tokensOf(service)) this.#idsByToken.getOrInsertComputed(token, () => new Set()).add(service.id)
     this.#onChange(service)
   }
 

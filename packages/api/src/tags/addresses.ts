@@ -8,7 +8,6 @@ import {
   type PreviousToken,
   refuseVersion,
   type Tag,
-  type TokenRecord,
   versionIdOf,
   versionUrls,
 } from '@waiter/services'
@@ -29,32 +28,27 @@ import { readUse } from './read-use.ts'
 /** Renders the addresses of one token's versions for the client of a call. */
 export class Addresses {
   readonly #parts: ApiParts
-  readonly #token: string
-  readonly #record: TokenRecord
   readonly #facts: UseFacts
   readonly #tokenUrls: readonly string[]
 
   constructor(call: ApiCall, parts: ApiParts, facts: UseFacts) {
-    const { token, record } = facts
     this.#facts = facts
     this.#parts = parts
-    this.#token = token
-    this.#record = record
     // Leave out a further URL whose host has no dot, such as the token's own name. Few resolvers know such a name.
-    this.#tokenUrls = urlsOfToken(parts, token, baseUrlOf(call)).filter(
+    this.#tokenUrls = urlsOfToken(parts, facts.token, baseUrlOf(call)).filter(
       (url, index) => index === 0 || /^\w+:\/\/[^/]*\./.test(url),
     )
   }
 
   ofWrite(write: PreviousToken): VersionAddress | undefined {
-    const isOwn = listOwnWrites(this.#record).includes(write)
-    const version = findVersion(this.#record, versionIdOf(write))
+    const isOwn = listOwnWrites(this.#facts.record).includes(write)
+    const version = findVersion(this.#facts.record, versionIdOf(write))
     if (version === undefined || (!isOwn && version.tags.length === 0)) return undefined
     return { ...this.#render(version, version.id), use: useOfVersion(this.#facts, version.id) }
   }
 
   ofTag(tag: Tag): TagEntry {
-    const version = findVersion(this.#record, tag.id)!
+    const version = findVersion(this.#facts.record, tag.id)!
     const use = describeUse(callersOfTag(this.#facts.use, tag), this.#facts.showsCallers)
     return {
       name: tag.name,
@@ -73,10 +67,10 @@ export class Addresses {
     return {
       id: version.id,
       tags: version.tags.map(({ name }) => name),
-      token: joinVersionName(this.#token, selector),
+      token: joinVersionName(this.#facts.token, selector),
       urls: versionUrls(this.#tokenUrls, selector, isTaken),
       open: isOpenVersion(version),
-      refusal: refuseVersion(version, presentOf(this.#parts, this.#token, this.#record)) ?? null,
+      refusal: refuseVersion(version, presentOf(this.#parts, this.#facts.token, this.#facts.record)) ?? null,
     }
   }
 }

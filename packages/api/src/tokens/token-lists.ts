@@ -15,7 +15,7 @@ import {
   type TokenListingQuery,
 } from '@waiter/services'
 import { z } from 'zod'
-import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'
+import { type ApiCall, type ApiParts, queryOf, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, include, integer, text } from '../contract/query.ts'
 import { ITEMS_PER_SLICE, sendJsonList } from '../send-json-list.ts'
@@ -199,7 +199,7 @@ function watch(call: ApiCall, query: TokenListingQuery, watchers: TokenWatchers,
       stream.send(message)
     },
   })
-  return call.body(null, 200, { 'x-waiter-streamed': 'true' })
+  return takenOver()
 }
 
 function requireAdministrator(call: ApiCall, { options }: ApiParts): void {

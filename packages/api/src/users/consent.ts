@@ -143,9 +143,7 @@ async function readForm(call: ApiCall): Promise<Map<string, string>> {
     const form = await new Response(bytes as Uint8Array<ArrayBuffer>, {
       headers: { 'content-type': contentType },
     }).formData()
-    const fields = new Map<string, string>()
-    for (const [name, value] of form.entries()) if (typeof value === 'string') fields.set(name, value)
-    return fields
+    return new Map(form.entries().flatMap(([name, value]) => (typeof value === 'string' ? [[name, value]] : [])))
   } catch (error) {
     throw new WaiterError('The body is not a form', { code: 'WTR_CONSENT_REFUSED', status: 400, cause: error })
   }

@@ -28,7 +28,7 @@ import {
 import type { NamespacesRecord } from '@waiter/services/objects'
 import { type KeyValueStore, type Outcome, VALUE_BYTES_MAX, type Version, type Write } from '@waiter/store/port'
 import { type GatePlan, planDeleteGates, planTagGates, planWriteGates, readNameGates } from './name-gate.ts'
-import { accepted, tokenFailure, tokenRefusal } from './token-refusals.ts'
+import { accepted, requireLive, tokenFailure, tokenRefusal } from './token-refusals.ts'
 
 /** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
@@ -192,10 +192,9 @@ export class TokenService {
   ): Promise<TokenRecord> {
     const planGates: PlanGates = existing => planTagGates(name, existing)
     return await this.#write({ name, planGates, confirm, companion }, existing => {
-      if (existing === undefined || existing.deleted === true)
-        throw tokenRefusal(name, 404, `Couldn't find token ${name}`)
-      const record = change(existing)
-      if (record === undefined) return { result: existing, change: 'none' }
+      const live = requireLive(name, existing)
+      const record = change(live)
+      if (record === undefined) return { result: live, change: 'none' }
       return { result: record, record, change: { value: fitLiveToken(this.#fitOf(name, record)) } }
     })
   }
@@ -291,7 +290,7 @@ export class TokenService {
       secrets: stored !== undefined && stored.id === one?.['secrets-id'] ? stored.secrets.map(({ name }) => name) : [],
     }))
     const message = explainExposure(name, { before: before!, after: after! }, services)
-    if (message !== undefined) throw tokenFailure({ status: 409, message, details: { token: name } })
+    if (message !== undefined) throw tokenRefusal(name, 409, message)
   }
 
   /**
