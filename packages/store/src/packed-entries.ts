@@ -81,8 +81,7 @@ export async function findUsedDictionaries(entries: readonly Versioned[]): Promi
   let count = 0
   for (const entry of entries) {
     if (!(entry instanceof PackedEntry) || entry.packer === undefined) continue
-    if (!used.has(entry.packer)) used.set(entry.packer, new UsedDictionary(entry.packer))
-    used.get(entry.packer)!.add(entry.text)
+    used.getOrInsertComputed(entry.packer, packer => new UsedDictionary(packer)).add(entry.text)
     if (++count % ENTRIES_PER_TURN === 0) await nextTurn()
   }
   return used

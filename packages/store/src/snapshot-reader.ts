@@ -1,4 +1,4 @@
-import { crc32c, WaiterError } from '@waiter/base'
+import { attempt, crc32c, WaiterError } from '@waiter/base'
 import { checkKey, checkValue, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './limits.ts'
 import {
   renderChecksum,
@@ -122,12 +122,9 @@ function readEntry({ key, value }: Record<string, unknown>): SnapshotEntry {
 }
 
 function parseLine(line: string): Record<string, unknown> {
-  try {
-    const parsed: unknown = JSON.parse(line)
-    if (typeof parsed === 'object' && parsed !== null) return parsed as Record<string, unknown>
-  } catch {
-    // Invalid JSON gets the same error, below, as JSON that is not an object.
-  }
+  // Invalid JSON gets the same error as JSON that is not an object.
+  const parsed: unknown = attempt(() => JSON.parse(line))
+  if (typeof parsed === 'object' && parsed !== null) return parsed as Record<string, unknown>
   throw corrupt('a line is not a JSON object')
 }
 

@@ -71,9 +71,5 @@ function addMap(parameters: Record<string, unknown>, name: 'env' | 'metadata', e
   if (Object.keys(entries).length === 0) return
   const whole = parameters[name]
   if (whole !== undefined && !isJsonObject(whole)) return
-  const merged: Record<string, unknown> = Object.create(null)
-  for (const source of [whole ?? {}, entries]) {
-    for (const [key, value] of Object.entries(source)) merged[key] = value
-  }
-  parameters[name] = merged
+  parameters[name] = Object.assign(Object.create(null), whole, entries)
 }

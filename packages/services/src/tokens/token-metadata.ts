@@ -8,13 +8,10 @@ export const SYSTEM_METADATA: readonly string[] = SYSTEM_KEYS.filter(key => !key
 
 /** Returns a message for each problem with the user metadata in a token body. */
 export function findMetadataProblems(body: JsonObject): readonly string[] {
-  const lines: string[] = []
-  for (const { name, check } of USER_METADATA) {
+  return USER_METADATA.flatMap(({ name, check }) => {
     const value = ownValue(body, name)
-    const problem = value === undefined ? undefined : check(value, name)
-    if (problem !== undefined) lines.push(problem)
-  }
-  return lines
+    return value === undefined ? [] : (check(value, name) ?? [])
+  })
 }
 
 /** Metadata that governs a request, with profile and defaults filled in. */

@@ -1,5 +1,5 @@
 // Routers note the requests that name a version, so that its owner sees when it can go.
-import type { Millis } from '@waiter/base'
+import { attempt, type Millis } from '@waiter/base'
 import { type Tag, type TokenRecord, tagsOf } from '../model/token.ts'
 
 /** The limits of one token's record. `uses` has room for two entries of each tag, which are kept first. */
@@ -46,12 +46,10 @@ export function readUseRecord(text: string | undefined, owner: string): UseRecor
 
 /** Returns undefined unless the text is an intact record of this owner. */
 export function findUseRecord(text: string | undefined, owner: string | undefined): UseRecord | undefined {
-  try {
+  return attempt(() => {
     const stored = JSON.parse(text ?? '{}') as UseRecord
     return stored.owner === owner && stored.uses.every(({ callers }) => callers.length > 0) ? stored : undefined
-  } catch {
-    return undefined
-  }
+  })
 }
 
 /** Adds a router's notes. Adding them again, or in another order, gives the same result. */
