@@ -46,9 +46,10 @@ t.test('without an engine, a folder is read as if it had no Dockerfile', async t
   writeFiles(join(directory, 'site'), { Dockerfile: 'FROM nginx', 'index.html': '' })
   t.match(await run(['deploy', 'site']), { code: 1, stderr: /docker build.*files for a server: Dockerfile/s })
   writeFiles(join(directory, 'site'), { '.waiterignore': 'Dockerfile' })
+  // A dry run foresees that this platform cannot download the files.
   t.match(await run(['deploy', 'site', '--dry-run']), {
-    code: 0,
-    stderr: /Found index.html.*Dockerfile is not used. The platform \S+ builds no Dockerfile/s,
+    code: 1,
+    stderr: /Found index.html.*Dockerfile is not used. The platform \S+ builds no Dockerfile.*release-url/s,
   })
   const unasked = await run(['deploy', 'site', '--dry-run'], { url: `${waiter.url}/absent` })
   t.match(unasked, { code: 0, stderr: /Found index.html.*did not say/s }, 'so it is without an answer')

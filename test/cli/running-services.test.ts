@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter, waitForLine } from '@waiter/testkit'
@@ -170,7 +170,7 @@ t.test('several clusters', long(), async t => {
   t.match(await ran(['delete', 'either']), { code: 0, stdout: /deleted either in one/ })
 })
 
-t.test('waiter up starts Waiter and Ctrl-C stops it, with any installed Node', long(), async t => {
+t.test("waiter up starts Waiter and Ctrl-C stops it, with the machine's own Node", long(), async t => {
   const own = machinesNode()
   const child = spawn(
     own ?? process.execPath,
@@ -197,7 +197,11 @@ t.test('waiter up starts Waiter and Ctrl-C stops it, with any installed Node', l
   await eventually(() => !existsSync(`/proc/${ready.pid}`) || undefined, 'the launcher to be gone')
 })
 
-/** A Node that is not the project's own, if the machine has one. */
+/** A Node that is not the project's own, if the machine has one that is new enough. */
 function machinesNode(): string | undefined {
-  return ['/usr/bin/node', '/usr/local/bin/node'].find(path => existsSync(path))
+  const majorOf = (path: string): number =>
+    Number.parseInt(execFileSync(path, ['-v'], { encoding: 'utf8' }).slice(1), 10)
+  return ['/usr/bin/node', '/usr/local/bin/node'].find(
+    path => existsSync(path) && majorOf(path) >= majorOf(process.execPath),
+  )
 }

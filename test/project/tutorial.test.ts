@@ -56,6 +56,8 @@ t.test('each guide opens with commands that work', long(), async t => {
   for (const name of GUIDES) {
     const opening = /```console\n.*?```/s.exec(readFileSync(`docs/guides/${name}.md`, 'utf8'))?.[0] ?? ''
     await follow(t, readExamples(opening))
+    // The guides share one token here, and a tag would rightly stop the migration of a later guide.
+    if (name === 'tags') await run('waiter tag remove shop v1')
   }
 })
 

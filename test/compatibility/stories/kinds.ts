@@ -112,7 +112,7 @@ export const KINDS = {
     scales: false,
     hosts: 2,
   },
-  // The first use writes settings with the absolute path of the folder for pages. The pages look like a store.
+  // The first use writes settings with the absolute path of the folder for pages. No page is rewritten, so none is a store.
   'installed-wiki': {
     files: server({
       add: `if (!fs.existsSync('conf/local.php')) save('conf/local.php', path.resolve('data/pages'))
@@ -121,7 +121,7 @@ export const KINDS = {
       source: 'conf/defaults.php',
     }),
     saves: true,
-    scales: false,
+    scales: true,
   },
   'owner-keeps': {
     files: server({
