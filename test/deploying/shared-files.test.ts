@@ -130,6 +130,19 @@ t.test('data in HOME outlasts its instance, and what a start writes there does n
   t.has(await read('notes'), { keep: ['HOME'], 'single-instance': false })
 })
 
+t.test(
+  'a file that each start writes into the fixed directory does not become a store with the next version',
+  async t => {
+    const code = `fs.writeFileSync('sitemap.xml', String(Math.random())) //`
+    await deploy('map', `${code} 1`)
+    await get('map', '/save/pics/first.jpg')
+    t.match(await run('kill map'), { code: 0 })
+    t.equal(await get('map', '/read/pics/first.jpg'), '200 x')
+    t.match(await deploy('map', `${code} 2`), { code: 0 })
+    t.has(await read('map'), { keep: ['pics'], 'fixed-directory': true, 'single-instance': false })
+  },
+)
+
 t.test('a kept path gets a fixed directory only once requests write there', async t => {
   const code = `fs.mkdirSync('keys', { recursive: true }), fs.existsSync('keys/id') || fs.writeFileSync('keys/id', 'x') //`
   const deployAndRead = async (version: number) => {

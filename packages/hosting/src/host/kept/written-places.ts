@@ -17,6 +17,7 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { judgeByName, KEPT_HOME, listAutomaticPaths, withoutSlash } from '@waiter/services/data'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
+import { type FixedCode, readFixedCode } from './fixed-state.ts'
 import { FIXED_FOLDER, locateRealKept } from './kept-layout.ts'
 import { compareWithCode, listFixed } from './list-fixed.ts'
 import { lookBelow } from './look-below.ts'
@@ -49,15 +50,17 @@ export async function listCode(
   const settings = [cmd, ...Object.values(env)].map(text => ` ${text} `).join('\n')
   if (name === undefined) return { sources: { root: '', files: [], settings }, written: [], others: [] }
   const root = directories.pathOf(name)
-  const arrivedAtMs = directories.findMarker(name)?.arrivedAtMs ?? Number.POSITIVE_INFINITY
+  const { arrivedAtMs = Number.POSITIVE_INFINITY, release } = directories.findMarker(name) ?? {}
   const sinceMs = Math.max(record.startedAtMs + 1, directories.findCompletionMs(name) ?? 0)
   const options = sampleSince(sinceMs)
   // Code that a virtual environment names still runs from the release directory.
   const inRelease = compareWithCode(await searchFiles(root, sampleSince(Math.min(sinceMs, arrivedAtMs))), arrivedAtMs)
+  // A version starts with links while other code is in the directory. What that code's starts wrote would seem to come from requests.
+  const isOwn = (code?: FixedCode): boolean => !code || [release, definition.effective.release].includes(code.release)
   const inFixed =
-    fixedIn === undefined
-      ? []
-      : await listFixed(fixedIn, record.startedAtMs, options, new Set(inRelease.map(({ path }) => path)))
+    fixedIn !== undefined && isOwn(readFixedCode(fixedIn))
+      ? await listFixed(fixedIn, record.startedAtMs, options, new Set(inRelease.map(({ path }) => path)))
+      : []
   const { written = [], others = [] } = Object.groupBy(
     [
       ...inRelease.map(file => ({ ...file, at: [root, file.path] as const })),
