@@ -163,6 +163,8 @@ export class FileKeeper implements StartGate {
     const askedMs = nowMs - (this.#askedAtMs.get(token) ?? Number.NEGATIVE_INFINITY)
     if (held.length === 0 && askedMs < LOOK_MS_MAX.awaited && hosts.some(host => !(host in answers)))
       return LOOK_MS_MAX.awaited - askedMs
+    // A look that has found no data says nothing about data that a host reports later.
+    if (!this.#plan(token)?.paths.length) this.#askedAtMs.delete(token)
     const isAmended = await this.#amend(token)
     for (const { service, hold } of held) {
       Object.assign(hold, isAmended ? { state: 'amended', untilMs: nowMs + AMENDED_MS } : { state: 'over' })
