@@ -10,9 +10,14 @@ export const SYSTEM_CALLS = 'raw_syscalls:sys_enter'
 const SAMPLES_PER_SECOND = '2999'
 const SCRIPT_BYTES_MAX = 512 * 2 ** 20
 
+/** As root, perf mounts the kernel's tracing file system and leaves it there, so it gets mounts of its own. */
+function perfCommand(args: readonly string[]): [string, string[]] {
+  return process.getuid?.() === 0 ? ['unshare', ['--mount', 'perf', ...args]] : ['perf', [...args]]
+}
+
 /** Returns true if perf is installed and can count this event here. Virtual machines often lack hardware counters. */
 export function canCount(event: string): boolean {
-  const { status, stderr } = spawnSync('perf', ['stat', '-x,', '-e', event, 'true'], { encoding: 'utf8' })
+  const { status, stderr } = spawnSync(...perfCommand(['stat', '-x,', '-e', event, 'true']), { encoding: 'utf8' })
   return status === 0 && /^\d+,/m.test(stderr)
 }
 
@@ -55,7 +60,8 @@ export async function sampleCpu(
 
 /** perf starts its command once it counts, and ends with it. So the command marks both ends of `work`. */
 async function runPerf(args: readonly string[], work: () => Promise<unknown>): Promise<void> {
-  const perf = spawn('perf', [...args, '--', 'sh', '-c', 'echo; read line'], { stdio: ['pipe', 'pipe', 'inherit'] })
+  const command = perfCommand([...args, '--', 'sh', '-c', 'echo; read line'])
+  const perf = spawn(...command, { stdio: ['pipe', 'pipe', 'inherit'] })
   const ended = once(perf, 'close')
   perf.stdin.on('error', () => undefined)
   try {
