@@ -2,7 +2,7 @@ import { getHeapStatistics } from 'node:v8'
 import { MIB } from '@waiter/base'
 import { GROWTH_PERCENT } from './heap-growth.ts'
 
-/** The heap limit of a control process. A leader of 10,000 services keeps about 330 MB (benchmarks/leader/README.md). */
+/** The heap limit of a control process. A leader of 10,000 services keeps over 300 MB (benchmarks/leader/README.md). */
 export const OLD_SPACE_MB = 1_536
 /**
  * The size limit of V8's young generation (semi-space), which V8 would grow during a burst of instance starts or a
