@@ -15,7 +15,7 @@ import { findListener, type ProbeResult, type ProbeTarget, probeHealth } from '.
 
 /** The delay before the first probe of a new process. No server starts listening faster than this. */
 const FIRST_PROBE_MS = 2
-/** The shortest probe interval while an instance starts. A refused connection costs about 100 µs. */
+/** The shortest probe interval while an instance starts. A refused probe costs up to 1 ms of CPU time. */
 const STARTING_PROBE_MS_MIN = 4
 /**
  * The shortest health probe interval just after a process is spawned. It is this short because a small server starts
