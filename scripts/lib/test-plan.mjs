@@ -52,6 +52,7 @@ export function findTests(path) {
 /**
  * Divides test files among processes, and puts the longest first, so that short ones fill the end of the run. The files of
  * a package share processes. A file gets its own if it is in `test/` and shares no Waiter, or affects its whole process.
+ * A file with the comment `// Runs alone` takes all cores. It comes last, because the run has to wait for all others then.
  *
  * @param {string[]} files
  * @param {Map<string, import('./test-costs.mjs').Cost>} costs
@@ -68,15 +69,20 @@ export function planProcesses(files, costs) {
     .flatMap(([name, files]) => divideGroup(name, files, costOf))
     .map(part => {
       const { seconds, cpuSeconds } = costOf(part.files)
-      return { ...part, seconds, share: Math.min(SHARE_MAX, Math.max(SHARE_MIN, cpuSeconds / seconds || 0)) }
+      const share = Math.min(SHARE_MAX, Math.max(SHARE_MIN, cpuSeconds / seconds || 0))
+      return { ...part, seconds, share: part.files.some(runsAlone) ? CORES : share }
     })
-    .sort((a, b) => b.seconds - a.seconds)
+    .sort((a, b) => Number(a.share === CORES) - Number(b.share === CORES) || b.seconds - a.seconds)
 }
 
 /** Whether processes with these shares of a core may run at once. */
 export function fitsCores(shares) {
   // The tolerance covers rounding, and the gap that is too small for any process.
   return shares.reduce((sum, share) => sum + share, 0) <= CORES + SHARE_MIN / 2
+}
+
+function runsAlone(file) {
+  return file.endsWith('.test.ts') && /^\/\/ Runs alone\b/m.test(readSource(file))
 }
 
 /** Files that make the same call of `shareWaiter` get one Waiter only if they run in one process. */

@@ -233,6 +233,13 @@ t.test('the longest files start first, and those that mostly wait run beside mor
   )
 })
 
+t.test('a file that runs alone comes last, and leaves room for no other', async t => {
+  const file = 'test/scaling/full-core.test.ts'
+  const [other, alone] = planProcesses([file, 'test/unknown'], new Map([[file, { seconds: 90, cpuSeconds: 1 }]]))
+  t.equal(alone.name, file)
+  t.strictSame([fitsCores([alone.share]), fitsCores([alone.share, other.share])], [true, false])
+})
+
 t.test('the files of a package share a process until it would take too long', async t => {
   const files: string[] = findTests('packages/slots/test').slice(0, 4)
   const plan = (seconds: number) =>

@@ -1,4 +1,5 @@
 /** Three nodes and a service share one core, and a burst needs that core for half a minute. */
+// Runs alone, because a service counts as filling the core only if other programs leave it a third of the time.
 import { eventually, type StartedWaiter, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { controlPidOf, untilLed } from '../support/control-nodes.ts'
