@@ -40,7 +40,7 @@ t.test(
   'waiting HTTP/1 clients that end their input at once are probed over several turns, and keep waiting',
   async t => {
     const harness = await createHarness(t)
-    const perTurn = WEIGHT_PER_TURN / WEIGHTS.connection
+    const perTurn = WEIGHT_PER_TURN / WEIGHTS.probe
     const clients = await Promise.all(Array.from({ length: 5 * perTurn }, () => harness.client()))
     for (const client of clients) client.write(get('/'))
     await until(() => harness.exchanges.length === clients.length)

@@ -556,7 +556,7 @@ export class ClientConnection implements SocketListener {
   /** Probes as a chore, because thousands of clients may leave at once. The probe is void once its request has ended. */
   #inTurn(probe: () => void): void {
     const side = this.#side
-    this.context.chores.add(WEIGHTS.connection, () => {
+    this.context.chores.add(WEIGHTS.probe, () => {
       if (this.#side === side) probe()
     })
   }

@@ -1,11 +1,15 @@
 import type { TurnScheduler } from '../h2/index.ts'
 
 /** The chores of one turn of the event loop have about this weight together. */
-export const WEIGHT_PER_TURN = 256
-/** The end of an HTTP/1 connection takes several system calls, and a body needs fresh memory. */
-export const WEIGHTS: Readonly<Record<'stream' | 'connection' | 'bodyByte', number>> = {
+export const WEIGHT_PER_TURN = 64
+/**
+ * The end of an idle HTTP/1 connection takes several system calls, and a turn can end as many as two ports accept in it. A probe
+ * often ends a request and its connection to the backend too. A body needs fresh memory.
+ */
+export const WEIGHTS: Readonly<Record<'stream' | 'connection' | 'probe' | 'bodyByte', number>> = {
   stream: 1,
-  connection: 8,
+  connection: 4,
+  probe: 8,
   bodyByte: 1 / 1_024,
 }
 
