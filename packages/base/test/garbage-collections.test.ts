@@ -1,8 +1,9 @@
+import { execFileSync } from 'node:child_process'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
-import { onEachFullCollection, openYoungCollector } from '../src/node/garbage-collections.ts'
+import { onEachFullCollection } from '../src/node/garbage-collections.ts'
 
 t.test('full collections are noticed, and young ones are not', async t => {
   setFlagsFromString('--expose-gc')
@@ -24,30 +25,32 @@ t.test('full collections are noticed, and young ones are not', async t => {
   )
 })
 
-t.test('no young collection is forced while V8 marks a growing heap', async t => {
-  const collectYoung = openYoungCollector()
-  let [isForced, isOver] = [false, false]
-  globalThis.gc = () => {
-    isForced = true
-  }
-  onEachFullCollection(() => {
-    isOver = true
-  })
-  const asks = (): boolean => {
-    isForced = false
-    collectYoung()
-    return isForced
-  }
-  const kept = []
-  t.equal(asks(), true, 'before the marking')
-  for (let turns = 0; turns < 20_000 && asks(); turns++) {
-    kept.push(Array.from({ length: 200 }, () => ({})))
-    isOver = false
-    await nextTurn()
-  }
-  t.equal(asks(), false, 'during it')
-  setFlagsFromString('--expose-gc')
-  runInNewContext('gc')()
-  while (!isOver) await nextTurn()
-  t.equal(asks(), true, 'after it')
+t.test('hurried young collections come more often, until a second after the last call', async t => {
+  const program = `
+    import { mock } from 'node:test'
+    import { setImmediate as nextTurn } from 'node:timers/promises'
+    import { GCProfiler } from 'node:v8'
+    import { hurryYoungCollections } from '${import.meta.resolve('../src/node/garbage-collections.ts')}'
+    async function count() {
+      const profiler = new GCProfiler()
+      profiler.start()
+      for (let turns = 0; turns < 2_000; turns++) {
+        globalThis.garbage = new Array(8_000).fill(0)
+        await nextTurn()
+      }
+      return profiler.stop().statistics.length
+    }
+    mock.timers.enable({ apis: ['setTimeout'] })
+    const usual = await count()
+    for (let calls = 0; calls < 2; calls++) {
+      hurryYoungCollections()
+      mock.timers.tick(999)
+    }
+    const hurried = await count()
+    mock.timers.tick(1)
+    console.log(JSON.stringify({ usual, hurried, after: await count() }))`
+  const flags = ['--min-semi-space-size=8', '--max-semi-space-size=8', '--input-type=module', '--eval']
+  const printed = execFileSync(process.execPath, [...flags, program], { encoding: 'utf8' })
+  const { usual, hurried, after } = JSON.parse(printed)
+  t.ok(hurried > 2 * usual && hurried > 2 * after, printed)
 })

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { OVERLOAD } from '../src/pipeline/loop-rests.ts'
-import { QUEUED_PER_COLLECTION, REQUESTS_PER_TURN, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
+import { QUEUE_GROWTH, REQUESTS_PER_TURN, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
 
 const [FLOOD, OTHER] = [{ demanding: 0 }, { demanding: 0 }]
 
 /** @param costMs how long it takes to begin a postponed request */
-function createLoop(costMs = 0) {
+function createLoop(costMs = 0, hurryYoungCollections = (): void => undefined) {
   const tasks: (() => void)[] = []
   let clockMs = 0
   const soon = (task: () => void): void => void tasks.push(task)
@@ -15,7 +15,7 @@ function createLoop(costMs = 0) {
   }
   const turns = new TurnShares(
     { soon, schedule, nowMs: () => clockMs },
-    { readTimes: () => ({ nowMs: clockMs, idleMs: 0, coreWaitMs: 0 }), collectYoung: () => undefined },
+    { readTimes: () => ({ nowMs: clockMs, idleMs: 0, coreWaitMs: 0 }), hurryYoungCollections },
   )
   const begun: number[] = []
   const beginLater = (number: number) => () => {
@@ -171,8 +171,7 @@ function runFlood(story: Story) {
     return () => undefined
   }
   const clock = { schedule, soon: (task: () => void) => void schedule(0, task), nowMs: () => times.nowMs }
-  let collections = 0
-  const turns = new TurnShares(clock, { readTimes: () => ({ ...times }), collectYoung: () => void collections++ })
+  const turns = new TurnShares(clock, { readTimes: () => ({ ...times }), hurryYoungCollections: () => undefined })
   const work = (ms: number): void => {
     times.nowMs += ms
     times.coreWaitMs = Math.floor(times.nowMs / waitEveryMs) * waitMs
@@ -212,7 +211,6 @@ function runFlood(story: Story) {
     flood: tenths(floodMs - before.floodMs),
     idle: tenths(times.idleMs - before.idleMs),
     floodMs: floodMs - before.floodMs,
-    collections,
   }
 }
 
@@ -233,16 +231,28 @@ for (const [name, story, expected] of [
 ] as const)
   t.test(name, async t => t.hasStrict(runFlood(story), expected))
 
-t.test('rests collect the young generation only while a queue grows', async t => {
-  const queueing = { demanding: 1 }
-  const { collections } = runFlood({ floods: [queueing] })
-  const queuedEach = queueing.demanding / collections
-  t.ok(
-    queuedEach >= QUEUED_PER_COLLECTION && queuedEach < 1.2 * QUEUED_PER_COLLECTION,
-    `one for ${queuedEach} requests`,
-  )
-  t.equal(runFlood({}).collections, 0)
-})
+for (const [name, lengths, expected] of [
+  ['a growing queue hurries the young collections again and again', [0.5, 1, 1.5, 2], [false, true, false, true]],
+  ['a steady queue hurries them only once', [9, 9, 8.5, 9], [true, false, false, false]],
+  ['a queue that grows again after it has shrunk hurries them', [9, 1, 2], [true, false, true]],
+  ['a backlog without a queue does not hurry them', [0, 0], [false, false]],
+] as const)
+  t.test(name, async t => {
+    let isHurried = false
+    const { send, endTurn } = createLoop(0, () => {
+      isHurried = true
+    })
+    const service = { demanding: 0 }
+    send(OTHER, 1)
+    send(service, 10 * REQUESTS_PER_TURN)
+    const hurries = lengths.map(length => {
+      service.demanding = length * QUEUE_GROWTH
+      isHurried = false
+      endTurn()
+      return isHurried
+    })
+    t.strictSame(hurries, expected)
+  })
 
 t.test('a flood does not rest for the requests of other services', async t => {
   const { floodMs } = runFlood({ others: 16 })

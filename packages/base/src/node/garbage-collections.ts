@@ -1,37 +1,32 @@
-// This module follows V8's full garbage collections. Node reports their beginning and end a turn of the event loop late.
+// This module follows and paces V8's garbage collections.
 
-const listeners: (() => void)[] = []
-let isObserving = false
-/** True while V8 marks the heap for a full collection, in small steps beside the program. */
-let isMarking = false
+/** V8 collects the young generation once it is this full. */
+const TRIGGER_PERCENT = { usual: 80, hurried: 20 }
+const HURRY_MS = 1_000
 
-function observe(): void {
-  if (isObserving) return
-  isObserving = true
+/** Calls `collected` after each full collection. Node reports it a turn of the event loop late. */
+export function onEachFullCollection(collected: () => void): void {
   const { constants, PerformanceObserver } = process.getBuiltinModule('node:perf_hooks')
   new PerformanceObserver(list => {
     for (const entry of list.getEntries()) {
       const { kind } = (entry as typeof entry & { readonly detail: { readonly kind: number } }).detail
-      isMarking =
-        kind === constants.NODE_PERFORMANCE_GC_INCREMENTAL ||
-        (isMarking && kind !== constants.NODE_PERFORMANCE_GC_MAJOR)
-      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) for (const collected of listeners) collected()
+      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) collected()
     }
   }).observe({ type: 'gc' })
 }
 
-export function onEachFullCollection(collected: () => void): void {
-  observe()
-  listeners.push(collected)
+let hurry: NodeJS.Timeout | undefined
+
+/** For the next second, makes V8 collect the young generation four times as often, and so in shorter pauses. */
+export function hurryYoungCollections(): void {
+  if (hurry === undefined) setTrigger(TRIGGER_PERCENT.hurried)
+  clearTimeout(hurry)
+  hurry = setTimeout(() => {
+    hurry = undefined
+    setTrigger(TRIGGER_PERCENT.usual)
+  }, HURRY_MS).unref()
 }
 
-/**
- * Returns a function that collects the young generation, unless V8 is marking. It would then finish the full collection
- * instead, in one pause of up to 90 ms on a router with a long queue. The function needs `--expose-gc`, or does nothing.
- */
-export function openYoungCollector(): () => void {
-  observe()
-  return () => {
-    if (!isMarking) globalThis.gc?.({ type: 'minor' })
-  }
+function setTrigger(percent: number): void {
+  process.getBuiltinModule('node:v8').setFlagsFromString(`--minor-gc-task-trigger=${percent}`)
 }

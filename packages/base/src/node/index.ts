@@ -2,7 +2,7 @@
 
 export { DEFAULT_DATA_DIR, findDefaultDataDirectory, HIDDEN_DATA_DIR } from './default-data-directory.ts'
 export { fillReserve, isDiskFull, openReserve, type ReserveShare, withReserve } from './disk-reserve.ts'
-export { onEachFullCollection, openYoungCollector } from './garbage-collections.ts'
+export { hurryYoungCollections, onEachFullCollection } from './garbage-collections.ts'
 export { type LoopTimes, openLoopTimes } from './loop-times.ts'
 export { flushPath, openFile } from './open-file.ts'
 export { hasProcessEnded, markOwnProcess } from './process-mark.ts'

@@ -1,6 +1,6 @@
 import { type ClientFacts, type RequestAuthentication, schemeOf } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
-import { openLoopTimes, openYoungCollector, systemClock } from '@waiter/base/node'
+import { hurryYoungCollections, openLoopTimes, systemClock } from '@waiter/base/node'
 import type { Exchange, SharedResource } from '@waiter/proxy'
 import { type Descriptor, QUIET_MS, type WaiterHeaders } from '@waiter/services'
 import type { RequestType } from '../access-log/entries.ts'
@@ -100,10 +100,7 @@ export class Pipeline {
   readonly #environment: RequestEnvironment
   readonly #errors: PipelineErrors
   readonly #sessions: SessionRouter
-  readonly #turns = new TurnShares(systemClock, {
-    readTimes: openLoopTimes(),
-    collectYoung: openYoungCollector(),
-  })
+  readonly #turns = new TurnShares(systemClock, { readTimes: openLoopTimes(), hurryYoungCollections })
   readonly #plans = new WeakMap<Descriptor, Plan>()
 
   constructor(options: PipelineOptions) {

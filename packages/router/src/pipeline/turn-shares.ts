@@ -20,15 +20,15 @@ const RESTING_TURN_MS_MAX = 8
 /** A service has the router to itself once no other has had a request for this long. */
 const ALONE_MS = 60_000
 /**
- * Queued requests survive the young generation, so a collection of a full one pauses the router for about 15 ms. A rest
- * collects it early instead, once this many requests have joined queues.
+ * Queued requests survive the young generation, so a collection of a full one pauses the router for about 15 ms. Collections
+ * are hurried each time that the queue of a service with a backlog has grown by this much. A steady queue does not pay for that.
  */
-export const QUEUED_PER_COLLECTION = 300
+export const QUEUE_GROWTH = 32
 
-/** `TurnShares` uses these functions to read the event loop's times and to collect young garbage. */
+/** `TurnShares` uses these functions to read the event loop's times and to pace the garbage collector. */
 interface ProcessTools {
   readTimes(): LoopTimes
-  collectYoung(): void
+  hurryYoungCollections(): void
 }
 
 interface Postponed {
@@ -50,7 +50,7 @@ interface Share {
 export class TurnShares {
   readonly #clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>
   readonly #rests: LoopRests
-  readonly #collectYoung: () => void
+  readonly #hurryCollections: () => void
   /** The services of the current turn, while it is watched. */
   readonly #shares = new Map<Service, Share>()
   #lastService: Service | undefined
@@ -67,12 +67,13 @@ export class TurnShares {
   readonly #begun = { atOnce: 0, late: 0 }
   /** The request that is beginning late. Those behind it on its HTTP/2 connection are read now, but have waited with it. */
   #beginning: Postponed | undefined
-  #queuedSinceCollection = 0
+  /** The least length of each service's queue since that queue has last hurried the collections. */
+  readonly #queueMarks = new WeakMap<Service, number>()
 
-  constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, { readTimes, collectYoung }: ProcessTools) {
+  constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, tools: ProcessTools) {
     this.#clock = clock
-    this.#rests = new LoopRests(readTimes)
-    this.#collectYoung = collectYoung
+    this.#rests = new LoopRests(tools.readTimes)
+    this.#hurryCollections = tools.hurryYoungCollections
   }
 
   /** Counts a new request. Returns false if it must be postponed. */
@@ -121,10 +122,12 @@ export class TurnShares {
     const nowMs = this.#clock.nowMs()
     for (const [service, { postponed }] of this.#shares) {
       const [first] = postponed
-      if (first !== undefined) this.#rests.noteBacklog(service, nowMs - first.sinceMs, nowMs)
-      else {
+      if (first === undefined) {
         this.#shares.delete(service)
         this.#rests.noteServed(service, nowMs)
+      } else {
+        this.#rests.noteBacklog(service, nowMs - first.sinceMs, nowMs)
+        this.#noteQueue(service)
       }
     }
     this.#isWatching = this.#shares.size > 0
@@ -132,26 +135,22 @@ export class TurnShares {
     if (this.#otherService !== undefined) this.#rests.noteServed(this.#otherService, this.#otherAtMs)
     const turnMs = nowMs - this.#watchedSinceMs
     const { atOnce, late } = this.#begun
-    if (this.#rests.isDue(nowMs, late / Math.max(1, atOnce + late)) && turnMs < RESTING_TURN_MS_MAX) this.#rest()
+    if (this.#rests.isDue(nowMs, late / Math.max(1, atOnce + late)) && turnMs < RESTING_TURN_MS_MAX)
+      this.#clock.schedule(REST_MS, this.#endTurn.bind(this))
     else this.#beginBacklogs(turnMs)
   }
 
-  #rest(): void {
-    this.#clock.schedule(REST_MS, this.#endTurn.bind(this))
-    if (this.#queuedSinceCollection < QUEUED_PER_COLLECTION) return
-    this.#queuedSinceCollection = 0
-    this.#collectYoung()
+  #noteQueue(service: Service): void {
+    const growth = service.demanding - (this.#queueMarks.get(service) ?? 0)
+    if (growth >= QUEUE_GROWTH) this.#hurryCollections()
+    if (growth >= QUEUE_GROWTH || growth < 0) this.#queueMarks.set(service, service.demanding)
   }
 
   #beginBacklogs(turnMs: number): void {
     const eachMs = Math.max(BACKLOG_TIME.leastMs, turnMs * BACKLOG_TIME.partOfTurn) / this.#shares.size
     this.#watch()
     try {
-      for (const [service, share] of [...this.#shares]) {
-        const { demanding } = service
-        this.#beginPostponed(share, this.#clock.nowMs() + eachMs)
-        this.#queuedSinceCollection += Math.max(0, service.demanding - demanding)
-      }
+      for (const share of [...this.#shares.values()]) this.#beginPostponed(share, this.#clock.nowMs() + eachMs)
     } finally {
       this.#beginning = undefined
     }
