@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { availableParallelism } from 'node:os'
-import type { Logger } from '@waiter/base'
+import { availableParallelism, getPriority, setPriority } from 'node:os'
+import { attempt, type Logger } from '@waiter/base'
 import { PUBLIC_PORT_OPTION, requireFreePort, SECURE_PORT_OPTION } from '../listening.ts'
 import type { Bind, ChildAddresses, ChildNews, NewsForChild, RouterStart } from '../process/messages.ts'
 import { SupervisedChild } from '../process/supervised-child.ts'
@@ -29,6 +29,7 @@ export interface RouterAddresses {
 const NODE_26_FLAGS = ['--no-async-context-frame', '--no-maglev-destroy-on-background']
 /** Node's default. */
 const HELPER_THREADS_MAX = 4
+const ROUTER_NICE = -5
 
 /**
  * The V8 flags for a router's memory. Nearly everything that a request allocates is garbage when it ends.
@@ -202,7 +203,10 @@ export class RouterWorkers {
       {
         engineFlags: ENGINE_FLAGS,
         isInner: this.#options.isInner,
-        onReady: () => this.#introduce(),
+        onReady: () => {
+          if (!this.#options.isInner && child.pid !== undefined) prefer(child.pid)
+          this.#introduce()
+        },
         onNews: news => {
           if (news.kind === 'drains') this.#noteDrain(worker, news.drains)
           else onNews(news)
@@ -222,6 +226,14 @@ export class RouterWorkers {
     else this.#draining.delete(worker)
     this.#options.onDrain()
   }
+}
+
+/**
+ * Gives a router's event loop precedence over V8's helper threads and the control process, if Waiter has `CAP_SYS_NICE`. A burst
+ * makes all three busy at once, but requests wait only for the first. On Linux, the value applies to the main thread alone.
+ */
+function prefer(pid: number): void {
+  if (process.platform === 'linux' && getPriority() === 0) attempt(() => setPriority(pid, ROUTER_NICE))
 }
 
 /**

@@ -1,0 +1,23 @@
+import { getPriority } from 'node:os'
+import { startWaiter } from '@waiter/testkit'
+import t from 'tap'
+import { MAY_ISOLATE } from '../support/other-user.ts'
+import { helloService, postToken } from '../support/services.ts'
+
+const skip = !MAY_ISOLATE && 'needs root on Linux'
+const withNice = (nice: number): string[] => ['nice', '-n', String(nice - getPriority())]
+const WITHOUT_RIGHT = ['prlimit', '--nice=0', 'setpriv', '--bounding-set=-sys_nice']
+
+for (const [name, wrapper, expected] of [
+  ['routers go before the other processes of Waiter', withNice(0), { router: -5, control: 0 }],
+  ['a nice value that the operator has chosen stays', withNice(1), { router: 1, control: 1 }],
+  ['without the right, routers serve as they are', [...withNice(0), ...WITHOUT_RIGHT], { router: 0, control: 0 }],
+] as const)
+  t.test(name, { skip }, async t => {
+    await using waiter = await startWaiter({ wrapper, args: ['--workers', '2'] })
+    await postToken(waiter, 'hello', helloService('hello'))
+    t.equal((await waiter.request({ headers: { host: 'hello' } })).status, 200)
+    const niceOf = (role: 'router' | 'control'): number[] => waiter.processes(role).map(({ pid }) => getPriority(pid))
+    t.strictSame(niceOf('router'), [expected.router, expected.router])
+    t.strictSame(niceOf('control'), [expected.control])
+  })
