@@ -1,4 +1,5 @@
-import { getPriority } from 'node:os'
+import { getPriority, setPriority } from 'node:os'
+import { openLoopTimes } from '@waiter/base/node'
 import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { MAY_ISOLATE } from '../support/other-user.ts'
@@ -21,3 +22,11 @@ for (const [name, wrapper, expected] of [
     t.strictSame(niceOf('router'), [expected.router, expected.router])
     t.strictSame(niceOf('control'), [expected.control])
   })
+
+t.test('the waits of a preferred thread count three times, so that a router still rests', { skip }, async t => {
+  const [readTimes, own] = [openLoopTimes(), getPriority()]
+  t.teardown(() => setPriority(own))
+  const before = readTimes().coreWaitMs
+  setPriority(-5)
+  t.ok(readTimes().coreWaitMs >= 3 * before)
+})
