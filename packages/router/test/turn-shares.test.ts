@@ -1,8 +1,9 @@
 import t from 'tap'
 import { OVERLOAD } from '../src/pipeline/loop-rests.ts'
-import { QUEUE_GROWTH, REQUESTS_PER_TURN, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
+import { BURST_STEP, REQUESTS_PER_TURN, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
 
-const [FLOOD, OTHER] = [{ demanding: 0 }, { demanding: 0 }]
+const createService = (demanding = 0) => ({ demanding, counts: { outstanding: 0 } })
+const [FLOOD, OTHER] = [createService(), createService()]
 
 /** @param costMs how long it takes to begin a postponed request */
 function createLoop(costMs = 0, hurryYoungCollections = (): void => undefined) {
@@ -71,7 +72,7 @@ t.test('beside a neighbour, a flood is spread over turns in its order, and the n
 t.test('many services with few requests each are not postponed', async t => {
   const { send } = createLoop()
   t.strictSame(
-    Array.from({ length: 100 }, () => send({}, 10)),
+    Array.from({ length: 100 }, () => send(createService(), 10)),
     Array(100).fill(10),
   )
 })
@@ -91,7 +92,7 @@ for (const { name, costMs, otherWorkMs = 0, floods = 1, expected } of [
   t.test(name, async t => {
     const { send, endTurn } = createLoop(costMs)
     send(OTHER, 1)
-    for (let count = 0; count < floods; count++) send({}, 200)
+    for (let count = 0; count < floods; count++) send(createService(), 200)
     t.equal(endTurn(otherWorkMs), expected)
   })
 
@@ -99,7 +100,7 @@ t.test('in a slow turn, the service with most of its requests has had its share 
   const { send } = createLoop()
   send(OTHER, 1)
   t.equal(send(FLOOD, 20, SLOW_TURN.ms), 2 * SLOW_TURN.requests)
-  for (let count = 0; count < 30; count++) send({}, 1, SLOW_TURN.ms)
+  for (let count = 0; count < 30; count++) send(createService(), 1, SLOW_TURN.ms)
   t.equal(send(OTHER, 20, SLOW_TURN.ms), 20, 'one of many services has not')
 })
 
@@ -191,7 +192,7 @@ function runFlood(story: Story) {
   }
   const runUntil = (endMs: number): void => {
     while (times.nowMs < endMs) {
-      for (; othersAtMs <= times.nowMs; othersAtMs += 10 / others) send({ demanding: 0 }, false)
+      for (; othersAtMs <= times.nowMs; othersAtMs += 10 / others) send(createService(), false)
       for (const flood of asking.splice(0)) send(flood, true)
       work(otherWorkMs)
       const { atMs, task } = next ?? { atMs: 0, task: () => undefined }
@@ -224,34 +225,34 @@ for (const [name, story, expected] of [
   ['two floods do not rest for each other', { others: 0, floods: [FLOOD, OTHER] }, FULL],
   [
     'requests that only join a queue get a third of the time, however long they wait',
-    { clients: (2 * OVERLOAD.waitMs) / COST_MS, floods: [{ demanding: 1 }] },
+    { clients: (2 * OVERLOAD.waitMs) / COST_MS, floods: [createService(1)] },
     { flood: 0.3, idle: 0.7 },
   ],
   ['the loop does not rest while requests wait long', { clients: (2 * OVERLOAD.waitMs) / COST_MS }, FULL],
 ] as const)
   t.test(name, async t => t.hasStrict(runFlood(story), expected))
 
-for (const [name, lengths, expected] of [
-  ['a growing queue hurries the young collections again and again', [0.5, 1, 1.5, 2], [false, true, false, true]],
-  ['a steady queue hurries them only once', [9, 9, 8.5, 9], [true, false, false, false]],
-  ['a queue that grows again after it has shrunk hurries them', [9, 1, 2], [true, false, true]],
-  ['a backlog without a queue does not hurry them', [0, 0], [false, false]],
+for (const [name, steps, expected] of [
+  ['each step by which the requests pile up is a burst', [0.5, 1, 1.5, 2], [false, true, false, true]],
+  ['the ups and downs of steady load are no burst', [9, 9, 4, 9], [true, false, false, false]],
+  ['requests that pile up again after they had gone are a burst', [9, 0, 2, 3], [true, false, false, true]],
+  ['a backlog of quick requests is no burst', [0, 0], [false, false]],
 ] as const)
   t.test(name, async t => {
-    let isHurried = false
+    let isBurst = false
     const { send, endTurn } = createLoop(0, () => {
-      isHurried = true
+      isBurst = true
     })
-    const service = { demanding: 0 }
+    const service = createService()
     send(OTHER, 1)
     send(service, 10 * REQUESTS_PER_TURN)
-    const hurries = lengths.map(length => {
-      service.demanding = length * QUEUE_GROWTH
-      isHurried = false
+    const bursts = steps.map(step => {
+      service.counts.outstanding = step * BURST_STEP
+      isBurst = false
       endTurn()
-      return isHurried
+      return isBurst
     })
-    t.strictSame(hurries, expected)
+    t.strictSame(bursts, expected)
   })
 
 t.test('a flood does not rest for the requests of other services', async t => {

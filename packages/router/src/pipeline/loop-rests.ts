@@ -24,6 +24,7 @@ export const OVERLOAD: Readonly<Record<'waitMs' | 'pauseMs', number>> = { waitMs
 export interface Service {
   /** The requests that wait for an instance. */
   readonly demanding: number
+  readonly counts: { readonly outstanding: number }
 }
 
 /**

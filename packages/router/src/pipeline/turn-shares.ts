@@ -20,10 +20,10 @@ const RESTING_TURN_MS_MAX = 8
 /** A service has the router to itself once no other has had a request for this long. */
 const ALONE_MS = 60_000
 /**
- * Queued requests survive the young generation, so a collection of a full one pauses the router for about 15 ms. Collections
- * are hurried each time that the queue of a service with a backlog has grown by this much. A steady queue does not pay for that.
+ * Requests that wait or hang survive the young generation, so a collection of a full one pauses the router for about 15 ms.
+ * Collections are hurried in a burst, which is each time that a service with a backlog has this many more of them.
  */
-export const QUEUE_GROWTH = 32
+export const BURST_STEP = 32
 
 /** `TurnShares` uses these functions to read the event loop's times and to pace the garbage collector. */
 interface ProcessTools {
@@ -67,8 +67,8 @@ export class TurnShares {
   readonly #begun = { atOnce: 0, late: 0 }
   /** The request that is beginning late. Those behind it on its HTTP/2 connection are read now, but have waited with it. */
   #beginning: Postponed | undefined
-  /** The least length of each service's queue since that queue has last hurried the collections. */
-  readonly #queueMarks = new WeakMap<Service, number>()
+  /** The number of each service's requests from which its next step counts. */
+  readonly #marks = new WeakMap<Service, number>()
 
   constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, tools: ProcessTools) {
     this.#clock = clock
@@ -127,7 +127,7 @@ export class TurnShares {
         this.#rests.noteServed(service, nowMs)
       } else {
         this.#rests.noteBacklog(service, nowMs - first.sinceMs, nowMs)
-        this.#noteQueue(service)
+        this.#noteGrowth(service)
       }
     }
     this.#isWatching = this.#shares.size > 0
@@ -140,10 +140,13 @@ export class TurnShares {
     else this.#beginBacklogs(turnMs)
   }
 
-  #noteQueue(service: Service): void {
-    const growth = service.demanding - (this.#queueMarks.get(service) ?? 0)
-    if (growth >= QUEUE_GROWTH) this.#hurryCollections()
-    if (growth >= QUEUE_GROWTH || growth < 0) this.#queueMarks.set(service, service.demanding)
+  /** The mark falls only if the requests become far fewer, so that the ups and downs of steady load are no burst. */
+  #noteGrowth(service: Service): void {
+    const { outstanding } = service.counts
+    const mark = Math.min(this.#marks.get(service) ?? 0, 2 * (outstanding + BURST_STEP))
+    const isBurst = outstanding >= mark + BURST_STEP
+    this.#marks.set(service, isBurst ? outstanding : mark)
+    if (isBurst) this.#hurryCollections()
   }
 
   #beginBacklogs(turnMs: number): void {
