@@ -230,7 +230,7 @@ export class RouterWorkers {
 
 /**
  * Gives a router's event loop precedence over V8's helper threads and the control process, if Waiter has `CAP_SYS_NICE`. A burst
- * makes all three busy at once, but requests wait only for the first. On Linux, the value applies to the main thread alone.
+ * makes all three busy at once, but requests wait only for the first. On Linux, the other running threads keep their value.
  */
 function prefer(pid: number): void {
   if (process.platform === 'linux' && getPriority() === 0) attempt(() => setPriority(pid, ROUTER_NICE))
