@@ -27,6 +27,7 @@ t.test('the waits of a preferred thread count three times, so that a router stil
   const [readTimes, own] = [openLoopTimes(), getPriority()]
   t.teardown(() => setPriority(own))
   const before = readTimes().coreWaitMs
+  t.ok(before > 0, 'this thread has waited for a core since its start')
   setPriority(-5)
   t.ok(readTimes().coreWaitMs >= 3 * before)
 })
