@@ -102,7 +102,10 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
       spec.workers === 0 && nodeIds.includes(nodeId) ? httpBindOf(spec, nodeIds.indexOf(nodeId)) : undefined,
     context: nodeId => contextOf(spec, nodeId, 'control'),
     onChange: members => {
-      for (const { workers } of routers) workers.send({ kind: 'members', members })
+      for (const { workers } of routers) {
+        workers.send({ kind: 'members', members })
+        workers.reviewPriority()
+      }
     },
     onRemoved: async nodeId => {
       const index = routers.findIndex(node => node.nodeId === nodeId)
@@ -246,6 +249,7 @@ function createRouters(
         gossipBind: { host: spec.host.listen, port: ports.gossip(index * count + worker - 1) },
       }
     },
+    risksElection: () => !controls().isEmpty && controls().members.length > 1,
     onNews: news => {
       if (news.kind === 'controls') controls().learn(news.members, news.version)
     },

@@ -71,6 +71,8 @@ export interface RouterWorkersOptions {
   readonly startMessage: (
     worker: number,
   ) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'publicPort' | 'tls'>
+  /** Returns true if a pause of a control process on this host could cause an election. */
+  readonly risksElection: () => boolean
   readonly onNews: (news: ChildNews) => void
   /** Called when a worker has exited. Its replacement gets a new router id. */
   readonly onEnd: (routerId: string) => void
@@ -155,6 +157,17 @@ export class RouterWorkers {
     for (const child of this.#children) child.send(message)
   }
 
+  /**
+   * Gives the routers' event loops precedence over V8's helper threads and the control process, if Waiter has `CAP_SYS_NICE`. A burst
+   * makes all three busy at once, but requests wait only for the first. On Linux, the other running threads keep their value.
+   * Precedence prolongs the pauses of a control process, so routers do without it if that risks an election.
+   */
+  reviewPriority(): void {
+    if (this.#options.isInner || process.platform !== 'linux' || getPriority() !== 0) return
+    const nice = this.#options.risksElection() ? 0 : ROUTER_NICE
+    for (const { readyPid } of this.#children) if (readyPid !== undefined) attempt(() => setPriority(readyPid, nice))
+  }
+
   async stop(graceMs: number): Promise<void> {
     await Promise.all(this.#children.map(child => child.stop(graceMs)))
   }
@@ -204,7 +217,7 @@ export class RouterWorkers {
         engineFlags: ENGINE_FLAGS,
         isInner: this.#options.isInner,
         onReady: () => {
-          if (!this.#options.isInner && child.pid !== undefined) prefer(child.pid)
+          this.reviewPriority()
           this.#introduce()
         },
         onNews: news => {
@@ -226,14 +239,6 @@ export class RouterWorkers {
     else this.#draining.delete(worker)
     this.#options.onDrain()
   }
-}
-
-/**
- * Gives a router's event loop precedence over V8's helper threads and the control process, if Waiter has `CAP_SYS_NICE`. A burst
- * makes all three busy at once, but requests wait only for the first. On Linux, the other running threads keep their value.
- */
-function prefer(pid: number): void {
-  if (process.platform === 'linux' && getPriority() === 0) attempt(() => setPriority(pid, ROUTER_NICE))
 }
 
 /**

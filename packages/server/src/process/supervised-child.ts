@@ -34,6 +34,8 @@ export class SupervisedChild {
   readonly #options: SupervisedChildOptions
   readonly #startMessage: () => StartMessage
   #process: ChildHandle | undefined
+  /** The last process that has finished its start. */
+  #ready: ChildHandle | undefined
   #addresses: ChildAddresses | undefined
   #isStopping = false
   #restartTimer: NodeJS.Timeout | undefined
@@ -57,6 +59,11 @@ export class SupervisedChild {
 
   get pid(): number | undefined {
     return this.#process?.pid
+  }
+
+  /** The pid, unless the child is still starting or has ended. */
+  get readyPid(): number | undefined {
+    return this.#ready?.connected ? this.#ready.pid : undefined
   }
 
   /** The child's current or last addresses. Undefined before its first start. */
@@ -129,6 +136,7 @@ export class SupervisedChild {
       child.on('message', (message: FromChild) => {
         switch (message.kind) {
           case 'ready':
+            this.#ready = child
             this.#addresses = message
             resolve(message.address)
             this.#options.onReady?.(message)
